@@ -318,6 +318,7 @@ func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.waitForLease()
 		s.mustPut("a", "1")
+		destroyed := false
 		s.data.beforeSnapshot = func() {
 			s.logf("a reader finds a valid lease and is paused before it takes its engine snapshot")
 			m := storetest.Message(2, 1, raft.Message{Type: raft.MsgHeartbeat, Term: s.view().Term + 1})
@@ -327,11 +328,15 @@ func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
 			m.Epoch.ConfVer = 3 // later than the region's ConfVer, which is 1
 			s.store.Receive(context.Background(), fromStore, []replica.Message{m})
 			synctest.Wait()
+			destroyed = len(s.store.Views()) == 0
 			s.logf("a message for a newer peer destroys the peer and its data, so the region has no view; " +
 				"the reader continues")
 		}
 		result := <-s.startRead(s.context())
 		defer result.close()
+		// If the loop takes the snapshot, it handles the message only afterwards, and the result of
+		// the read is a matter of luck.
+		s.check(destroyed, "the reader takes its own engine snapshot under the lease", "it asks the loop")
 		s.check(result.err != nil, "the read fails, because the region's data has been deleted",
 			"it is served: a=%s", result.get("a"))
 	})
