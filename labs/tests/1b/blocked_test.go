@@ -6,6 +6,7 @@ package stage1b_test
 import (
 	"regexp"
 	"runtime"
+	"sync"
 	"time"
 )
 
@@ -15,9 +16,14 @@ var (
 	blockedGoroutine = regexp.MustCompile(`(?m)^goroutine \d+ .*\[(chan |select|sync\.|IO wait|sleep)`)
 )
 
+// oneWatcher lets one goroutine at a time watch the others. Two would keep seeing each other run.
+var oneWatcher sync.Mutex
+
 // waitUntilAllBlocked returns when no other goroutine can run. It gives up after a while, because
 // the code under test may wait in a busy loop.
 func waitUntilAllBlocked() {
+	oneWatcher.Lock()
+	defer oneWatcher.Unlock()
 	const attempts = 300
 	dump := make([]byte, 1<<20)
 	for range attempts {
