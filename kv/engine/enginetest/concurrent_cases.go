@@ -188,11 +188,13 @@ func (suite Suite) TestSnapshotIsSharedByGoroutines(t *testing.T) {
 	}
 	h.Write(ops...)
 	s := h.Snapshot()
+	overwrite := func() { h.Write(Delete(engine.Default, "30"), Put(engine.Default, "00", "new")) }
+	overwrite() // or the readers might finish before the first write
 
 	h.Step("four goroutines read %s concurrently while a fifth writes", s.name)
 	results := startAll(readers, func(int) error { return readAll(s.Raw, keys) })
 	for range 20 {
-		h.Write(Delete(engine.Default, "30"), Put(engine.Default, "00", "new"))
+		overwrite()
 	}
 	h.awaitAll(results, "each goroutine sees the snapshot's 60 pairs")
 
