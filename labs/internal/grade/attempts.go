@@ -59,10 +59,10 @@ func (c *Course) Read(names ...string) (*Submission, error) {
 		}
 		loose := ""
 		if s.hasCode {
-			loose = "only loose Go files, with "
+			loose = ", only loose Go files"
 		}
-		return nil, refusal(fmt.Errorf("the submission has %sno %s and no go.mod for module %s",
-			loose, ManifestFile, modfile.ModulePath(c.files["go.mod"])))
+		return nil, refusal(fmt.Errorf("the submission has no %s and no go.mod for module %s%s",
+			ManifestFile, modfile.ModulePath(c.files["go.mod"]), loose))
 	}
 	first := s.attempts[0]
 	differs := func(a attempt) bool {
