@@ -39,6 +39,29 @@ func (s *replicatedStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (en
 	return snap, err
 }
 
+// LocalSnapshot does the same for gets that share a snapshot.
+func (s *replicatedStore) LocalSnapshot(requests []*kvrpcpb.Context) (engine.Snapshot, func() error) {
+	var reads []func(engine.Snapshot)
+	if watcher := s.registration.system.watcher; watcher != nil {
+		for _, rc := range requests {
+			reads = append(reads, watcher.reads(rc))
+		}
+	}
+	snap, admit := s.RaftStore.LocalSnapshot(requests)
+	if snap == nil {
+		return nil, nil
+	}
+	for _, taken := range reads {
+		taken(snap)
+	}
+	return snap, func() error {
+		if err := s.failPoints.Hit(beforeRead); err != nil {
+			return err
+		}
+		return admit()
+	}
+}
+
 // Write implements server.Storage. It adds the beforeResponse fail point to RaftStore.Write. In a
 // simulation, it also reports the write to the storageWatcher.
 func (s *replicatedStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) (err error) {

@@ -11,9 +11,9 @@ import (
 )
 
 // LocalSnapshot returns one snapshot for several requests in the same region, or nil unless this
-// store's lease lets it serve all of them. The caller must Close the snapshot. countRequest adds
-// one request to the metrics and to the region's traffic.
-func (s *RaftStore) LocalSnapshot(requests []*kvrpcpb.Context) (snap engine.Snapshot, countRequest func()) {
+// store's lease lets it serve all of them. The caller must Close the snapshot. admit adds one
+// request to the metrics and to the region's traffic.
+func (s *RaftStore) LocalSnapshot(requests []*kvrpcpb.Context) (snap engine.Snapshot, admit func() error) {
 	first := requests[0]
 	differs := func(rc *kvrpcpb.Context) bool {
 		return regionpb.CheckContext(rc) != nil || contextOf(rc) != contextOf(first) || rc.GetTerm() != first.GetTerm()
@@ -30,8 +30,9 @@ func (s *RaftStore) LocalSnapshot(requests []*kvrpcpb.Context) (snap engine.Snap
 	if r, ok := snap.(*regionSnapshot); ok {
 		r.meter = m
 	}
-	return snap, func() {
+	return snap, func() error {
 		s.metrics.byLease.Inc()
 		m.requests.Add(1)
+		return nil
 	}
 }

@@ -60,10 +60,10 @@ func TestSharedSnapshotCountsOnlyTheRequestsThatUseIt(t *testing.T) {
 		require.NoError(c, n.write("a", "1"))
 		time.Sleep(time.Second) // the lease begins with a heartbeat
 		before := n.store.Traffic(regionID).Requests
-		snap, countRequest := n.store.LocalSnapshot([]*kvrpcpb.Context{n.rc(), n.rc(), n.rc()})
+		snap, admit := n.store.LocalSnapshot([]*kvrpcpb.Context{n.rc(), n.rc(), n.rc()})
 		require.NotNil(c, snap)
-		countRequest()
-		countRequest()
+		require.NoError(c, admit())
+		require.NoError(c, admit())
 		require.NoError(c, snap.Close())
 		assert.Equal(c, before+2, n.store.Traffic(regionID).Requests)
 	})

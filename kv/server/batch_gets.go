@@ -92,19 +92,19 @@ func (s *Server) share(gets []pendingRequest) *sharedSnapshot {
 		contexts[i] = p.rc
 	}
 	now := s.now()
-	snap, countRequest := s.batching.LocalSnapshot(contexts)
+	snap, admit := s.batching.LocalSnapshot(contexts)
 	if snap == nil {
 		return nil
 	}
-	return &sharedSnapshot{Snapshot: snap, countRequest: countRequest, now: now}
+	return &sharedSnapshot{Snapshot: snap, admit: admit, now: now}
 }
 
 // sharedSnapshot is the snapshot of one job. Only that job's goroutine uses it.
 type sharedSnapshot struct {
 	engine.Snapshot
-	countRequest func() // see batchingStorage
-	now          uint64 // Server.now, from just before the snapshot was taken
-	offered      bool   // the current get hasn't taken it yet
+	admit   func() error // see batchingStorage
+	now     uint64       // Server.now, from just before the snapshot was taken
+	offered bool         // the current get hasn't taken it yet
 }
 
 // Close does nothing, because the next get needs the snapshot.
@@ -126,7 +126,9 @@ func (s sharingStorage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engi
 	if shared, ok := ctx.Value(sharedKey{}).(*sharedSnapshot); ok && shared.offered {
 		shared.offered = false
 		if shared.now == s.now() {
-			shared.countRequest()
+			if err := shared.admit(); err != nil {
+				return nil, err
+			}
 			return shared, nil
 		}
 	}

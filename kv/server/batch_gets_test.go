@@ -36,7 +36,7 @@ func (s *leasedStorage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engi
 	return s.engineStorage.Snapshot(ctx, rc)
 }
 
-func (s *leasedStorage) LocalSnapshot([]*kvrpcpb.Context) (engine.Snapshot, func()) {
+func (s *leasedStorage) LocalSnapshot([]*kvrpcpb.Context) (engine.Snapshot, func() error) {
 	if s.lost {
 		return nil, nil
 	}
@@ -45,7 +45,7 @@ func (s *leasedStorage) LocalSnapshot([]*kvrpcpb.Context) (engine.Snapshot, func
 	if s.taken != nil {
 		s.taken()
 	}
-	return slowSnapshot{snap, s}, func() {}
+	return slowSnapshot{snap, s}, func() error { return nil }
 }
 
 func (*leasedStorage) CountingEachOp(ctx context.Context) context.Context { return ctx }

@@ -49,8 +49,8 @@ type batchingStorage interface {
 
 	// LocalSnapshot returns a snapshot that Snapshot could return to each of the requests, which
 	// are for the same region. It returns nil if any of them would fail or need another store. The
-	// caller must call countRequest for each request that uses the snapshot.
-	LocalSnapshot(requests []*kvrpcpb.Context) (snap engine.Snapshot, countRequest func())
+	// caller must call admit before each request uses the snapshot. An error fails that request.
+	LocalSnapshot(requests []*kvrpcpb.Context) (snap engine.Snapshot, admit func() error)
 }
 
 // changingStorage is a Storage whose regions can change leader and epoch.
