@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -18,9 +19,9 @@ const (
 	laterFile, shopFile = "kv/calc/multiply.go", "kv/shop/shop.go"
 	providedTrace       = "func Trace() {}"
 	// These statements depend on the 2ab from writeLaterDesign. With the reference's 2ab, the first
-	// crashes, and the second only gives a wrong result.
+	// crashes, and the second fails in another way.
 	needsMap    = "calc.Square(1)\ncalc.Seen[0] = true"
-	hiddenByMap = "if calc.Square(1); calc.Seen == nil { return 0 }"
+	hiddenByMap = "if calc.Square(1); calc.Seen == nil { %s }"
 )
 
 // shopAfterMistake returns a workspace in which 4b is solved and tested, and Add begins with a
@@ -86,10 +87,25 @@ func TestOwnMistakeBesideAFallbackCostsOnlyItsTest(t *testing.T) {
 	assert.Equal(t, map[string]int{"4b": 50}, c.project())
 }
 
-func TestEarlierMistakeDoesNotLetLaterCodeExcuseAWrongResult(t *testing.T) {
-	c := shopAfterMistake(t, "unused := 1")
-	c.writeLaterDesign()
-	c.prepend(c.table[2].Functions[0], needsMap)
-	c.prepend(c.table[2].Functions[1], hiddenByMap)
-	assert.Equal(t, map[string]int{"4b": 50}, c.project())
+func TestOwnHangBesideAFallbackCostsOnlyItsTest(t *testing.T) {
+	for name, earlier := range map[string]string{"a correct 2aa": "a += 0", "a compile error": "unused := 1"} {
+		t.Run(name, func(t *testing.T) {
+			c := shopAfterMistake(t, earlier)
+			c.save(laterFile, strings.Replace(c.read(laterFile), providedTrace, "func Trace() { panic(0) }", 1))
+			c.prepend(c.table[2].Functions[0], "for count > 0 {}")
+			assert.Equal(t, map[string]int{"4b": 50}, c.project())
+		})
+	}
+}
+
+func TestEarlierMistakeDoesNotLetLaterCodeExcuseAFailure(t *testing.T) {
+	for name, failure := range map[string]string{"a wrong result": "return 0", "a hang": "for {}"} {
+		t.Run(name, func(t *testing.T) {
+			c := shopAfterMistake(t, "unused := 1")
+			c.writeLaterDesign()
+			c.prepend(c.table[2].Functions[0], needsMap)
+			c.prepend(c.table[2].Functions[1], fmt.Sprintf(hiddenByMap, failure))
+			assert.Equal(t, map[string]int{"4b": 50}, c.project())
+		})
+	}
 }

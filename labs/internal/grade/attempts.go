@@ -59,7 +59,7 @@ func (c *Course) Read(names ...string) (*Submission, error) {
 		}
 		loose := ""
 		if s.hasCode {
-			loose = ", only loose Go files"
+			loose = ", only loose Go files or another module"
 		}
 		return nil, refusal(fmt.Errorf("the submission has no %s and no go.mod for module %s%s",
 			ManifestFile, modfile.ModulePath(c.files["go.mod"]), loose))

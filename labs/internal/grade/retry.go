@@ -87,10 +87,8 @@ func (r *runner) retry(ctx context.Context, s *stageRun, f Fallback) error {
 	}
 	in := r.newInvestigation(s)
 	other := &stageRun{Stage: s.Stage, build: c.build}
-	// Usually the tested stage is wrong, and one test is enough to show that.
-	first := slices.IndexFunc(s.results, c.mayCure)
-	if first < 0 || in.runner.runTest(ctx, other, s.tests[first]).Outcome == s.results[first].Outcome {
-		return nil
+	if !in.changesAny(ctx, c, s, other) {
+		return in.fault
 	}
 	if err := in.runner.rerun(ctx, s, other, c.mayCure); err != nil {
 		return err
@@ -114,7 +112,7 @@ func (r *runner) retryAlone(ctx context.Context, in *investigation, f Fallback) 
 	if c == nil {
 		return err
 	}
-	if !in.curesAny(ctx, c, alone) {
+	if !in.curesAny(ctx, c, alone) || in.fault != nil {
 		return in.fault
 	}
 
@@ -141,9 +139,12 @@ func (r *runner) retryAlone(ctx context.Context, in *investigation, f Fallback) 
 	if err := after.blame(ctx); err != nil {
 		return err
 	}
+	seenAlone := in.results[in.mix(ctx, in.suspects)]
 	for i, lost := range alone.results {
-		// A failure that the fallback may not cure stands. A timeout may be the earlier stage's.
-		if alone.isSuspicious(lost) && !c.mayCure(lost) && lost.Outcome != TimedOut {
+		// A failure that the fallback may not cure stands. A hang may be an earlier stage's.
+		_, seen := seenAlone[lost.Test]
+		mayBeEarlier := lost.Outcome == TimedOut && !seen
+		if alone.isSuspicious(lost) && !c.mayCure(lost) && !mentionsPanic(lost) && !mayBeEarlier {
 			other.results[i] = s.results[i]
 		}
 	}
@@ -160,17 +161,29 @@ func (r *runner) retryAlone(ctx context.Context, in *investigation, f Fallback) 
 // curesAny reports whether a candidate repeatably passes a test that has failed on a mix.
 func (in *investigation) curesAny(ctx context.Context, c *candidate, mix *stageRun) bool {
 	other := &stageRun{Stage: mix.Stage, build: c.build}
-	for i, before := range mix.results {
-		if !c.mayCure(before) {
-			continue
-		}
-		test := in.stage.tests[i]
-		if in.passes(ctx, other, test) {
+	if !in.changesAny(ctx, c, mix, other) {
+		return false
+	}
+	for i, test := range in.stage.tests {
+		if c.mayCure(mix.results[i]) && in.passes(ctx, other, test) {
 			return in.isRepeatable(ctx, other, mix, test)
 		}
-		// Usually the tested stage is wrong, and one test is enough to show that.
-		if outcome := in.results[other][test.Name].Outcome; outcome == before.Outcome || outcome == TimedOut {
-			return false
+	}
+	return false
+}
+
+// changesAny reports whether a failure in a run has a different outcome on other, the candidate's
+// build. Usually the tested stage is wrong, and one test for each outcome is enough to show that.
+func (in *investigation) changesAny(ctx context.Context, c *candidate, run, other *stageRun) bool {
+	tried := map[Outcome]bool{}
+	for i, test := range in.stage.tests {
+		before := run.results[i]
+		if !c.mayCure(before) || tried[before.Outcome] {
+			continue
+		}
+		tried[before.Outcome] = true
+		if in.passes(ctx, other, test) || in.results[other][test.Name].Outcome != before.Outcome {
+			return true
 		}
 	}
 	return false
@@ -205,8 +218,7 @@ func (in *investigation) lostAlone(ctx context.Context) *stageRun {
 func (r *runner) rerun(ctx context.Context, s, other *stageRun, selected func(TestResult) bool) error {
 	for i, test := range s.tests {
 		result := s.results[i]
-		// A few hand-written tests also catch panics.
-		if result.Outcome == Passed || selected(result) || strings.Contains(result.Message, "panic: ") {
+		if result.Outcome == Passed || selected(result) || mentionsPanic(result) {
 			result = r.runTest(ctx, other, test)
 		}
 		if result.Outcome == NotRun {
@@ -241,5 +253,8 @@ func finalPoints(results []TestResult) int {
 
 // hasCrashed reports whether a test crashed or its simulator caught a panic.
 func hasCrashed(t TestResult) bool {
-	return t.Outcome == Crashed || t.Seeded && strings.Contains(t.Message, "panic: ")
+	return t.Outcome == Crashed || t.Seeded && mentionsPanic(t)
 }
+
+// mentionsPanic reports whether a test failed with a panic, which a few hand-written tests catch.
+func mentionsPanic(t TestResult) bool { return strings.Contains(t.Message, "panic: ") }
