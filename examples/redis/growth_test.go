@@ -181,6 +181,18 @@ func TestLRemOfMostOfAListWritesOnlyWhatItKeeps(t *testing.T) {
 	assert.Empty(t, dataPairs(t, f.kv))
 }
 
+func TestLRemDoesNotCopyLargeElementsToSaveSmallWrites(t *testing.T) {
+	const matches = 20
+	f := startFronts(t)
+	f.do("rpush l" + strings.Repeat(" x", matches) + " " + strings.Repeat("v", 10_000))
+	req, err := parseRequest([]string{"lrem", "l", "0", "x"})
+	require.NoError(t, err)
+	require.NoError(t, newServer(f.kv).transact(t.Context(), nil, func(tx *transaction) {
+		assert.Equal(t, integer(matches), tx.newCall(&options{}).run(req))
+		assert.GreaterOrEqual(t, len(tx.written), matches, "the matches are deleted one by one")
+	}))
+}
+
 func TestMemoryUsageIsEstimatedFromASample(t *testing.T) {
 	s := startScanCounter(t)
 	s.do(withMany("rpush l", "%04d", 10*memorySamples))

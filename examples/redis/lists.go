@@ -94,9 +94,19 @@ func (c *call) cutThrough(o *object, s side, value string, n int64) (values []st
 		}
 	}
 	// Cutting writes a pair for each match, which could exceed the transaction size limit. If it
-	// takes fewer writes, discard the list and copy the remaining elements to a new id.
-	if rest := o.count - through; rest+1 < found {
-		kept := c.peek(o, s, through, rest)
+	// takes fewer bytes, discard the list and copy the remaining elements to a new id.
+	rest := o.count - through
+	var kept []string
+	copies := rest+1 < found
+	if copies {
+		kept = c.peek(o, s, through, rest)
+		saved := int(found-rest) * len(o.position(0))
+		for _, element := range kept {
+			saved -= len(element)
+		}
+		copies = saved > 0
+	}
+	if copies {
 		slices.Reverse(kept)
 		c.replace(o, meta{kind: kindList, value: c.t.newID(), expiry: o.expiry})
 		c.push(o, s, kept...)
