@@ -215,7 +215,7 @@ func (r *request) fillIndexes(c collection, indexes []index) error {
 		if err != nil {
 			return err
 		}
-		entries, err := c.entries(indexes, found.doc)
+		entries, err := c.entries(indexes, found.doc, 0)
 		if err != nil {
 			return err
 		}

@@ -30,8 +30,18 @@ func (g generator) indexedValue() any {
 		return g.value(2)
 	case 2:
 		return int32(g.IntN(100))
+	case 3:
+		return pick[any](g, "ab", "aB", "abc", "b\nab", "a\n", "aé", "a\x00", g.prefixRegex())
 	}
 	return int32(g.IntN(2))
+}
+
+// prefixRegex returns a regular expression that begins with a literal prefix, or seems to.
+func (g generator) prefixRegex() bson.Regex {
+	return bson.Regex{
+		Pattern: pick(g, "^a", "^ab", "^ab?", "^ab|c", `^a\v`, "^aé", `^a\x00`, "^a"+strings.Repeat("a", maxRowBytes)),
+		Options: pick(g, "", "", "i", "m"),
+	}
 }
 
 // indexedDocument returns a document whose fields may be arrays, except for c.
@@ -58,16 +68,21 @@ func (g generator) indexedDocument(id int) bson.D {
 func (g generator) indexedCommand(size int) bson.D {
 	path := func() string { return pick(g, "a", "a", "b", "c", "c", "a.b") }
 	bound := func() string { return pick(g, "$gt", "$gte", "$lt", "$lte") }
-	var clauses bson.A
-	for range pick(g, 0, 1, 1, 1, 2, 2) {
-		clauses = append(clauses, pick(g,
+	clause := func() any {
+		return pick(g,
+			document(path(), g.prefixRegex()),
+			document(path(), document("$all", g.list(1, g.indexedValue))),
 			document(path(), g.indexedValue()),
 			document(path(), g.indexedValue()),
 			document(path(), document("$in", g.list(0, g.indexedValue))),
 			document(path(), document(bound(), g.indexedValue())),
 			document(path(), document("$gte", g.indexedValue(), "$lt", g.indexedValue())),
 			document("_id", document(bound(), g.IntN(size))),
-			g.filter(1)))
+			g.filter(1))
+	}
+	var clauses bson.A
+	for range pick(g, 0, 1, 1, 1, 2, 2) {
+		clauses = append(clauses, pick[any](g, clause(), clause(), document("$or", g.list(1, clause))))
 	}
 	filter := bson.D{}
 	if len(clauses) > 0 {

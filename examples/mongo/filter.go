@@ -82,6 +82,8 @@ type filter struct {
 	choices map[string]bson.A // by path; a matching document has one of these values there
 	bounds  map[string][]span // by path; a matching document has a value there within each span
 
+	alternatives []alternatives // a matching document satisfies a filter in each list
+
 	// If hasCandidates is set, only documents whose ids have these sort keys can match. They are
 	// sorted. See findCandidates.
 	candidates    []string
@@ -133,7 +135,7 @@ func anyOf[T any](tests []func(T) bool) func(T) bool {
 func not[T any](test func(T) bool) func(T) bool { return func(v T) bool { return !test(v) } }
 
 // addLogical compiles an $and, $or or $nor entry and returns its test. A clause that every matching
-// document must satisfy also narrows f's id range and adds to its equalities, choices and bounds.
+// document must satisfy also narrows f's id range and adds to what f knows about such documents.
 func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 	clauses, _ := operand.(bson.A)
 	if op != "$and" && op != "$or" && op != "$nor" {
@@ -143,6 +145,7 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 		return nil, badValue.errorf("%s needs an array of filters", op)
 	}
 	var tests []func(bson.D) bool
+	var optional alternatives
 	for _, clause := range clauses {
 		spec, isDoc := clause.(bson.D)
 		if !isDoc {
@@ -160,8 +163,14 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 			for path, bounds := range inner.bounds {
 				f.bounds[path] = append(f.bounds[path], bounds...)
 			}
+			f.alternatives = append(f.alternatives, inner.alternatives...)
+		} else if op == "$or" {
+			optional = append(optional, inner)
 		}
 		tests = append(tests, inner.matches)
+	}
+	if len(optional) > 0 {
+		f.alternatives = append(f.alternatives, optional)
 	}
 	switch op {
 	case "$and":
@@ -173,7 +182,7 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 }
 
 // addField compiles an entry such as {"a.b": {$gt: 1}} and returns its test. It may also narrow f's
-// id range and add to its equalities, choices and bounds.
+// id range and add to its equalities, choices, bounds and alternatives.
 func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 	operators := operatorsOf(operand)
 	test, err := compileOperators(operators)
@@ -184,9 +193,10 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 	// Some operators also narrow the id range or supply a value for an upsert.
 	for _, op := range operators {
 		list, _ := op.Value.(bson.A)
+		options := field(operators, "$options")
 		takesList := op.Key == "$in" || op.Key == "$all"
 		if takesList && len(list) == 1 {
-			op = operatorsOf(list[0])[0] // a one-element list is equivalent to that element
+			op, options = operatorsOf(list[0])[0], missing{} // a one-element list is equivalent to that element
 		}
 		if op.Key == "$eq" {
 			f.equalities = append(f.equalities, bson.E{Key: path, Value: op.Value})
@@ -194,6 +204,12 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 		}
 		if op.Key == "$in" && !slices.ContainsFunc(list, is[bson.Regex]) {
 			f.choices[path] = list
+		}
+		if op.Key == "$all" && len(list) > 1 && !is[bson.Regex](list[0]) {
+			f.choices[path] = list[:1]
+		}
+		if op.Key == "$regex" {
+			f.addRegex(path, regexOf(op.Value, options))
 		}
 		// An array can't bound the entries of an index, which hold only its elements.
 		if path != "_id" && isRange(op.Key) && !is[bson.A](op.Value) {

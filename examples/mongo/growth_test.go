@@ -5,8 +5,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"unsafe"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -109,6 +111,7 @@ func TestQueryReadsPairsInProportionToItsResult(t *testing.T) {
 	c := newCounted(t)
 	in := func(values ...any) bson.D { return document("$in", bson.A(values)) }
 	where := func(pairs ...any) []any { return []any{"filter", document(pairs...)} }
+	either := func(clauses ...any) []any { return where("$or", bson.A(clauses)) }
 	first := func(limit int, order bson.D, pairs ...any) []any {
 		return append(where(pairs...), "sort", order, "limit", limit)
 	}
@@ -129,6 +132,11 @@ func TestQueryReadsPairsInProportionToItsResult(t *testing.T) {
 		"range of other type": {where("score", document("$lt", "a")), 0, few},
 		"prefix":              {where("team", 500), 10, few},
 		"prefix and range":    {where("team", in(500, 501), "score", document("$lt", 5015)), 15, oneTry},
+		"all elements":        {where("tags", document("$all", bson.A{5000, -5000})), 1, few},
+		"text prefix":         {where("email", bson.Regex{Pattern: "^user599"}), 11, few},
+		"prefix of ids":       {where("_id", document("$regex", "^user")), 0, few},
+		"either index":        {either(document("_id", 1), document("email", "user8"), document("team", 500)), 12, few},
+		"either of many":      {either(document("_id", 1), document("half", 1)), countedSize/2 + 1, 3 * countedSize},
 		"better index":        {where("half", 1, "score", 5000), 1, oneTry},
 		"shared value":        {first(1, bson.D{}, "half", 1), 1, oneTry},
 		"shared value, last":  {first(1, document("_id", -1), "half", 0), 1, oneTry},
@@ -175,4 +183,24 @@ func TestIndexFindsAValueThatHasMovedToAnotherDocument(t *testing.T) {
 	var found bson.D
 	require.NoError(t, c.FindOne(t.Context(), document("email", 2)).Decode(&found))
 	assert.EqualValues(t, 101, idOf(found))
+}
+
+var uniqueTags = compileIndex(document("name", "x", "key", document("tags", int32(1)), "unique", true))
+
+func TestUniqueEntriesShareTheirID(t *testing.T) {
+	unique := []index{uniqueTags}
+	doc := document("_id", strings.Repeat("i", 7000), "tags", bson.A{1.0, 2.0})
+	entries, err := testCollection.entries(unique, doc, 0)
+	require.NoError(t, err)
+	require.Len(t, entries, 2)
+	assert.Same(t, unsafe.StringData(entries[0].owner), unsafe.StringData(entries[1].owner))
+}
+
+func TestUniqueEntriesInMemoryAreLimited(t *testing.T) {
+	unique := []index{uniqueTags}
+	doc := document("_id", "id", "tags", bson.A{1.0, 2.0})
+	_, err := testCollection.entries(unique, doc, maxHeldEntries-2)
+	require.NoError(t, err)
+	_, err = testCollection.entries(unique, doc, maxHeldEntries-1)
+	assert.ErrorIs(t, err, client.ErrTxnTooLarge)
 }

@@ -7,11 +7,14 @@ package main
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"tinykv/kv/client"
 )
 
 // index is a compiled index specification.
@@ -126,8 +129,13 @@ func (c collection) entryKey(x index, value bson.D) string {
 	return c.entryPrefix(x.name) + string(hash[:])
 }
 
-// entries returns a document's entries in the unique ones among a collection's indexes.
-func (c collection) entries(indexes []index, doc bson.D) (entries []entry, _ error) {
+// maxHeldEntries is the cluster's limit on the keys of a transaction.
+const maxHeldEntries = 2_000_000
+
+// entries returns a document's entries in the unique ones among a collection's indexes. held is the
+// number of entries that the caller already has in memory.
+func (c collection) entries(indexes []index, doc bson.D, held int) (entries []entry, _ error) {
+	owner := sortKey(idOf(doc))
 	for i, x := range indexes {
 		if !x.unique || x.unsupported != nil {
 			continue
@@ -136,8 +144,11 @@ func (c collection) entries(indexes []index, doc bson.D) (entries []entry, _ err
 		if err != nil {
 			return nil, err
 		}
+		if held+len(entries)+len(values) > maxHeldEntries {
+			return nil, fmt.Errorf("%w: over %d values in unique indexes", client.ErrTxnTooLarge, maxHeldEntries)
+		}
 		for _, value := range values {
-			entries = append(entries, entry{c.entryKey(x, value), &indexes[i], value, sortKey(idOf(doc))})
+			entries = append(entries, entry{c.entryKey(x, value), &indexes[i], value, owner})
 		}
 	}
 	return entries, nil
@@ -196,11 +207,13 @@ func (owned owners) claim(c collection, entries []entry) error {
 // changed. It writes nothing if that would create a duplicate.
 func (r *request) reindex(c collection, indexes []index, old, changed []bson.D) error {
 	perDocument := make([][]entry, len(changed))
+	held := 0
 	for i, doc := range changed {
 		var err error
-		if perDocument[i], err = c.entries(indexes, doc); err != nil {
+		if perDocument[i], err = c.entries(indexes, doc, held); err != nil {
 			return err
 		}
+		held += len(perDocument[i])
 	}
 	owned, err := r.readOwners(slices.Concat(perDocument...))
 	if err != nil {
@@ -208,7 +221,7 @@ func (r *request) reindex(c collection, indexes []index, old, changed []bson.D) 
 	}
 	before := maps.Clone(owned)
 	for _, doc := range old {
-		entries, err := c.entries(indexes, doc)
+		entries, err := c.entries(indexes, doc, 0)
 		if err != nil {
 			return err
 		}

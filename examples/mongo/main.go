@@ -13,6 +13,7 @@
 //	build.go      how those entries are built and removed
 //	query.go      which documents a filter has to read
 //	plan.go       which ordered entries a filter has to read
+//	either.go     the same for the clauses of a $or, and for regular expressions
 //	sort.go       sorts in memory
 //	first.go      the first documents of a sort, from an index
 //	span.go       ranges of ids, values and keys

@@ -130,7 +130,7 @@ func (f *filter) setCandidates(ids []string) {
 // every index. In that case, if first.last is not nil, first has all candidates up to that entry's
 // id in direction d.
 func (r *request) findCandidates(c collection, f *filter, d direction, limit int) (first hits, _ error) {
-	if f.hasCandidates || len(f.choices)+len(f.bounds) == 0 {
+	if f.hasCandidates || len(f.choices)+len(f.bounds)+len(f.alternatives) == 0 {
 		return hits{}, nil
 	}
 	if ids, named := f.choices["_id"]; named {
@@ -166,6 +166,11 @@ func (r *request) findCandidates(c collection, f *filter, d direction, limit int
 			return hits{}, nil
 		case p.byID:
 			first = h
+		}
+	}
+	for _, list := range f.alternatives {
+		if err := r.uniteCandidates(c, f, list, limit); err != nil || f.hasCandidates {
+			return hits{}, err
 		}
 	}
 	return first, nil

@@ -21,22 +21,44 @@ import (
 // $options. The condition holds for a matching string and for a stored regular expression equal to
 // this one.
 func compileRegex(operand, options any) (condition, error) {
-	pattern, valid := operand.(string)
-	flags, hasFlags := options.(string)
-	if re, isRegex := operand.(bson.Regex); isRegex {
-		pattern = re.Pattern
-		flags += re.Options
-		valid = true
-	}
-	matches, err := compilePCRE("(?" + flags + ")" + pattern)
-	validFlags := strings.Trim(flags, "ims") == "" && (hasFlags || options == missing{})
+	re := regexOf(operand, options)
+	matches, err := compilePCRE(withFlags(re))
+	valid := is[string](operand) || is[bson.Regex](operand)
+	validFlags := strings.Trim(re.Options, "ims") == "" && (is[string](options) || options == missing{})
 	if !valid || !validFlags || err != nil {
-		return nil, badValue.errorf("invalid or unsupported regular expression /%.100s/%.10s", pattern, flags)
+		return nil, badValue.errorf("invalid or unsupported regular expression /%.100s/%.10s", re.Pattern, re.Options)
 	}
 	return anyValue(func(v any) bool {
 		text, isString := v.(string)
-		return (isString && matches(text)) || v == bson.Regex{Pattern: pattern, Options: flags}
+		return (isString && matches(text)) || v == re
 	}), nil
+}
+
+// regexOf combines the operands of $regex and $options.
+func regexOf(operand, options any) bson.Regex {
+	re, isRegex := operand.(bson.Regex)
+	if !isRegex {
+		re.Pattern, _ = operand.(string)
+	}
+	flags, _ := options.(string)
+	re.Options = flags + re.Options
+	return re
+}
+
+func withFlags(re bson.Regex) string { return "(?" + re.Options + ")" + re.Pattern }
+
+// literalPrefix returns a text with which all strings that match begin. It may be empty.
+func literalPrefix(re bson.Regex) string {
+	tree, err := syntax.Parse(patternItem.ReplaceAllStringFunc(withFlags(re), withPCRESpaces), syntax.Perl)
+	if err != nil || tree.Op != syntax.OpConcat || len(tree.Sub) < 2 {
+		return "" // compileRegex reports the error
+	}
+	anchor, literal := tree.Sub[0], tree.Sub[1]
+	if anchor.Op != syntax.OpBeginText || literal.Op != syntax.OpLiteral || literal.Flags&syntax.FoldCase != 0 {
+		return ""
+	}
+	prefix, _, _ := strings.Cut(string(literal.Rune), string(utf8.RuneError)) // it matches any invalid byte
+	return prefix
 }
 
 // compilePCRE returns a function that reports whether a text contains a match.

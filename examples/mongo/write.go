@@ -91,9 +91,14 @@ func (r *request) prepareInserts(c collection, docs ...bson.D) (put func(i int) 
 	pairs := make([]client.Pair, len(docs))
 	entries := make([][]entry, len(docs)) // the first entry of each document is its own key
 	invalid := make([]error, len(docs))
+	held := 0
 	for i, doc := range docs {
 		if pairs[i], invalid[i] = c.encode(doc); invalid[i] == nil {
-			entries[i], invalid[i] = c.entries(indexes, doc)
+			entries[i], invalid[i] = c.entries(indexes, doc, held)
+			if errors.Is(invalid[i], client.ErrTxnTooLarge) {
+				return nil, invalid[i]
+			}
+			held += len(entries[i])
 			own := entry{string(pairs[i].Key), &idIndex, doc[:1], sortKey(idOf(doc))}
 			entries[i] = slices.Insert(entries[i], 0, own)
 		}
