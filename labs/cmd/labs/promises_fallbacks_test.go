@@ -99,12 +99,16 @@ func TestOwnHangBesideAFallbackCostsOnlyItsTest(t *testing.T) {
 }
 
 func TestEarlierMistakeDoesNotLetLaterCodeExcuseAFailure(t *testing.T) {
-	for name, failure := range map[string]string{"a wrong result": "return 0", "a hang": "for {}"} {
+	for name, mistakes := range map[string]struct{ earlier, own string }{
+		"a compile error and a wrong result": {"unused := 1", "return 0"},
+		"a compile error and a hang":         {"unused := 1", "for {}"},
+		"a wrong sum and a hang":             {"a++", "for {}"},
+	} {
 		t.Run(name, func(t *testing.T) {
-			c := shopAfterMistake(t, "unused := 1")
+			c := shopAfterMistake(t, mistakes.earlier)
 			c.writeLaterDesign()
 			c.prepend(c.table[2].Functions[0], needsMap)
-			c.prepend(c.table[2].Functions[1], fmt.Sprintf(hiddenByMap, failure))
+			c.prepend(c.table[2].Functions[1], fmt.Sprintf(hiddenByMap, mistakes.own))
 			assert.Equal(t, map[string]int{"4b": 50}, c.project())
 		})
 	}

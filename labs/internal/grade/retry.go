@@ -139,14 +139,19 @@ func (r *runner) retryAlone(ctx context.Context, in *investigation, f Fallback) 
 	if err := after.blame(ctx); err != nil {
 		return err
 	}
-	seenAlone := in.results[in.mix(ctx, in.suspects)]
+	mix := in.mix(ctx, in.suspects)
 	for i, lost := range alone.results {
-		// A failure that the fallback may not cure stands. A hang may be an earlier stage's.
-		_, seen := seenAlone[lost.Test]
-		mayBeEarlier := lost.Outcome == TimedOut && !seen
-		if alone.isSuspicious(lost) && !c.mayCure(lost) && !mentionsPanic(lost) && !mayBeEarlier {
+		if lost.Outcome == TimedOut { // the hang may be an earlier stage's
+			in.passes(ctx, mix, s.tests[i])
+			lost = in.results[mix][lost.Test]
+		}
+		// A failure that the fallback may not cure stands.
+		if alone.isSuspicious(lost) && !c.mayCure(lost) && !mentionsPanic(lost) {
 			other.results[i] = s.results[i]
 		}
+	}
+	if in.fault != nil {
+		return in.fault
 	}
 	if gain, _ := other.gainOver(s); gain > 0 {
 		s.build, s.results = whole, other.results
