@@ -29,8 +29,8 @@ func (f *filter) addRegex(path string, re bson.Regex) {
 	})
 }
 
-// uniteCandidates sets a filter's candidates to those of its alternatives, unless one of these
-// needs more than limit ordered entries. Each alternative keeps its candidates for a later try.
+// uniteCandidates sets a filter's candidates to those of its alternatives, unless they have too
+// many. Besides a few each, they may have limit in total. Each keeps its own for a later try.
 func (r *request) uniteCandidates(c collection, f *filter, list alternatives, limit int) error {
 	var ids []string
 	for i := range list {
@@ -38,6 +38,9 @@ func (r *request) uniteCandidates(c collection, f *filter, list alternatives, li
 			return err
 		}
 		ids = append(ids, list[i].candidates...)
+		if len(ids) > limit+entriesPerSpan*len(list) {
+			return nil
+		}
 	}
 	f.setCandidates(ids)
 	return nil

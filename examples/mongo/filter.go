@@ -191,12 +191,13 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 	}
 
 	// Some operators also narrow the id range or supply a value for an upsert.
+	options := field(operators, "$options")
 	for _, op := range operators {
 		list, _ := op.Value.(bson.A)
-		options := field(operators, "$options")
+		flags := options
 		takesList := op.Key == "$in" || op.Key == "$all"
 		if takesList && len(list) == 1 {
-			op, options = operatorsOf(list[0])[0], missing{} // a one-element list is equivalent to that element
+			op, flags = operatorsOf(list[0])[0], missing{} // a one-element list is equivalent to that element
 		}
 		if op.Key == "$eq" {
 			f.equalities = append(f.equalities, bson.E{Key: path, Value: op.Value})
@@ -209,7 +210,7 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 			f.choices[path] = list[:1]
 		}
 		if op.Key == "$regex" {
-			f.addRegex(path, regexOf(op.Value, options))
+			f.addRegex(path, regexOf(op.Value, flags))
 		}
 		// An array can't bound the entries of an index, which hold only its elements.
 		if path != "_id" && isRange(op.Key) && !is[bson.A](op.Value) {

@@ -220,11 +220,13 @@ func (r *request) reindex(c collection, indexes []index, old, changed []bson.D) 
 		return err
 	}
 	before := maps.Clone(owned)
+	held = 0
 	for _, doc := range old {
-		entries, err := c.entries(indexes, doc, 0)
+		entries, err := c.entries(indexes, doc, held)
 		if err != nil {
 			return err
 		}
+		held += len(entries)
 		for _, e := range entries {
 			before[e.key], owned[e.key] = e.owner, ""
 		}

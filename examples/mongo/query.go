@@ -4,7 +4,7 @@
 // Otherwise a scan is the better plan if the filter selects much of the collection, and an index if
 // it doesn't. The front keeps no statistics that could tell, so it starts to scan, and tries the
 // indexes again with a higher limit whenever the scan has doubled in length. The total cost is
-// within a constant factor of the better plan's.
+// within a constant factor of the better plan's, plus a lookup for each clause of a $or.
 
 package main
 
