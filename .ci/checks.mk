@@ -206,20 +206,24 @@ bench/layers: ## throughput, latency and CPU of each layer, vs. etcd
 	cd kv/tests/bench && go test -timeout 2h -run '^$$' -bench . ./...
 	cd raft/bench && go test -run '^$$' -bench . ./...
 
-# Each module appends its rows to the table. JOB selects the jobs whose names match, with _ for a space.
-growth = '^(TestGrowthTable|BenchmarkGrowthTableOfTheClient|BenchmarkGrowthTableOfTheCommands)$$/$(JOB)'
+# Each module appends its rows to the table. A job's name may have a $, which make must not expand.
+growth = '^(TestGrowthTable|BenchmarkGrowthTableOfTheClient|BenchmarkGrowthTableOfTheCommands)$$'
 
 bench/growth: export GROWTH_TABLE = $(CURDIR)/bin/growth.md
 bench/growth: export GROWTH_SEED = $(or $(SEED),1)
+bench/growth: export GROWTH_JOB := $(value JOB)
 bench/growth: $(if $(TIDB),,bin/tidb-server) ## each feature at two sizes, vs. its peer | SEED=1 JOB=scan TIDB=path
-	@mkdir -p bin && printf '%s\n' '| through | job | n | CPU s at n | at 10 n | ratio | peak MiB | peer at 10 n |' \
+	@case "$$GROWTH_SEED" in *[!0-9]*) echo "SEED=$$GROWTH_SEED: use a whole number, such as 2" >&2; exit 1;; esac
+	@mkdir -p bin && printf '%s\n' '| through | job | n | CPU s at n | at 10 n | ratio | peak MiB | peer, s at 10 n |' \
 		'|---|---|--:|--:|--:|--:|--:|--:|' >"$$GROWTH_TABLE"
-	go test -C kv/tests/bench -timeout 1h -run '^$$' -bench $(growth) -benchtime 1x
-	go test -C kv/tests/interop -timeout 1h -run $(growth)
-	go test -C kv/tests/tidb -timeout 1h -run $(growth)
-	go test -C examples/redis -timeout 1h -run $(growth)
-	go test -C examples/mongo -timeout 1h -run $(growth)
-	$(unstaged) go test -C labs/cmd/labs -timeout 1h -run $(growth) -student
+	@go test -C kv/tests/bench -timeout 1h -run '^$$' -bench $(growth) -benchtime 1x
+	@go test -C kv/tests/interop -timeout 1h -run $(growth)
+	@go test -C kv/tests/tidb -timeout 1h -run $(growth)
+	@go test -C examples/redis -timeout 1h -run $(growth)
+	@go test -C examples/mongo -timeout 1h -run $(growth)
+	@$(unstaged) go test -C labs/cmd/labs -timeout 1h -run $(growth) -student
+	@[ "$$(wc -l <"$$GROWTH_TABLE")" -gt 2 ] || \
+		{ echo "no job's name contains \"$$GROWTH_JOB\": see doc/reference/growth.md" >&2; exit 1; }
 	@cat "$$GROWTH_TABLE"
 
 bench/scale-out: ## grow from three to nine stores under load, vs. etcd (9 min)

@@ -4,6 +4,8 @@
 package study
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -42,8 +44,9 @@ func TestChartOfBenchmarksMatchesTheTables(t *testing.T) {
 		bar("bank, 900 accounts", cell("900 | 32", 2)/cell("900 | 32", 0)),
 		bar("bank, 9 accounts", cell("9 | 32", 2)/cell("9 | 32", 0)),
 	}
+	slices.SortStableFunc(rows, func(a, b chart.BarRow) int { return cmp.Compare(b.Values[0], a.Values[0]) })
 	const caption = "Real processes: three replicas on two cores, with 32 to 100 clients. " +
-		"The last two banks are forced into three regions. etcd's gets use a read index."
+		"The banks of 9 and 900 accounts are forced into three regions. etcd's gets use a read index."
 	picture := chart.Bars("TinyKV vs. etcd", caption, []string{"throughput, as a multiple of etcd's"}, rows)
 	checkFile(t, "../pictures/benchmarks.svg", chart.SVG(picture))
 }

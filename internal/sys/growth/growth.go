@@ -12,6 +12,7 @@ import (
 	"os"
 	"runtime/debug"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,6 +22,7 @@ import (
 const (
 	tableVariable = "GROWTH_TABLE" // the file to which rows are appended
 	seedVariable  = "GROWTH_SEED"
+	jobVariable   = "GROWTH_JOB" // a part of the names of the jobs to measure
 )
 
 // factor is the ratio of the two sizes.
@@ -73,6 +75,9 @@ type tester[T any] interface {
 	Run(name string, f func(T)) bool
 }
 
+// plain returns a job's name in lower case and without Markdown, as a reader would type it.
+func plain(name string) string { return strings.ToLower(strings.ReplaceAll(name, "`", "")) }
+
 // Measure measures the jobs of an interface. A benchmark must run with -benchtime 1x.
 func Measure[T tester[T], S any](t T, through Interface[T, S]) {
 	if os.Getenv(tableVariable) == "" {
@@ -85,6 +90,9 @@ func Measure[T tester[T], S any](t T, through Interface[T, S]) {
 	defer func() { require.NoError(t, table.Close()) }()
 
 	for _, job := range through.Jobs {
+		if !strings.Contains(plain(job.Name), plain(os.Getenv(jobVariable))) {
+			continue
+		}
 		costOn := func(name string, start func(T) S, n int) (c cost) {
 			t.Run(job.Name+"/"+name, func(t T) {
 				work := job.Prepare(start(t), Input{n, rand.New(rand.NewPCG(seed, 0))})
@@ -96,7 +104,7 @@ func Measure[T tester[T], S any](t T, through Interface[T, S]) {
 		}
 		small, large := costOn("1x", through.Ours, job.Size), costOn("10x", through.Ours, factor*job.Size)
 		if !small.measured || !large.measured {
-			continue // it has failed, or the command line excludes it
+			continue // it has failed or was skipped
 		}
 		var peer cost
 		if through.Peer != nil && !job.NoPeer {

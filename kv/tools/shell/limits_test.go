@@ -29,7 +29,7 @@ func TestLineAboveTheLimitIsNamed(t *testing.T) {
 	input := "\n" + strings.Repeat("k", MaxLineBytes+1)
 	var out bytes.Buffer
 	err := newMemoryCluster().shell(&out, &out, textOutput).RunPipe(t.Context(), strings.NewReader(input))
-	assert.EqualError(t, err, "line 2: the line is longer than 64 MiB")
+	assert.EqualError(t, err, "stopped at line 2: the line is longer than 64 MiB")
 	_, err = runArgs(t, newMemoryCluster(), input, "import", "-")
 	assert.EqualError(t, err, "input line 2: the line is longer than 64 MiB; nothing was written")
 }

@@ -44,7 +44,7 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 		}
 		lineNumber++
 		if err != nil {
-			return fmt.Errorf("line %d: %w", lineNumber, err)
+			return fmt.Errorf("stopped at line %d: %w", lineNumber, err)
 		}
 		line := string(text)
 		name := s.commandName(line)
