@@ -141,6 +141,9 @@ func (r *runner) retryAlone(ctx context.Context, in *investigation, f Fallback) 
 	}
 	mix := in.mix(ctx, in.suspects)
 	for i, lost := range alone.results {
+		if c.mayCure(lost) || other.results[i].Points <= s.results[i].Points {
+			continue
+		}
 		if lost.Outcome == TimedOut { // the hang may be an earlier stage's
 			in.passes(ctx, mix, s.tests[i])
 			lost = in.results[mix][lost.Test]
