@@ -30,18 +30,34 @@ func (f *filter) addRegex(path string, re bson.Regex) {
 }
 
 // uniteCandidates sets a filter's candidates to those of its alternatives, unless they have too
-// many. Besides a few each, they may have limit in total. Each keeps its own for a later try.
+// many: limit more than their allowance. Each alternative keeps its own for a later try.
 func (r *request) uniteCandidates(c collection, f *filter, list alternatives, limit int) error {
 	var ids []string
+	most := limit + list.allowance()
 	for i := range list {
 		if _, err := r.findCandidates(c, &list[i], ascending, limit); err != nil || !list[i].hasCandidates {
 			return err
 		}
 		ids = append(ids, list[i].candidates...)
-		if len(ids) > limit+entriesPerSpan*len(list) {
+		if len(ids) > most {
 			return nil
 		}
 	}
 	f.setCandidates(ids)
 	return nil
+}
+
+// allowance is the number of candidates that are in proportion to the request: a few for each
+// alternative, and one for each value that it names.
+func (list alternatives) allowance() (n int) {
+	for _, f := range list {
+		n += entriesPerSpan
+		for _, values := range f.choices {
+			n += len(values)
+		}
+		for _, inner := range f.alternatives {
+			n += inner.allowance()
+		}
+	}
+	return n
 }

@@ -115,6 +115,10 @@ func TestQueryReadsPairsInProportionToItsResult(t *testing.T) {
 	first := func(limit int, order bson.D, pairs ...any) []any {
 		return append(where(pairs...), "sort", order, "limit", limit)
 	}
+	var everyTenth bson.A
+	for id := 0; id < countedSize; id += 10 {
+		everyTenth = append(everyTenth, id)
+	}
 	const few, oneTry = 100, firstEntries + 100
 	for name, query := range map[string]struct {
 		fields         []any
@@ -136,6 +140,7 @@ func TestQueryReadsPairsInProportionToItsResult(t *testing.T) {
 		"text prefix":         {where("email", bson.Regex{Pattern: "^user599"}), 11, few},
 		"prefix of ids":       {where("_id", document("$regex", "^user")), 0, few},
 		"either index":        {either(document("_id", 1), document("email", "user8"), document("team", 500)), 12, few},
+		"either of many ids":  {either(document("_id", 1), document("_id", in(everyTenth...))), 601, 700},
 		"either of many":      {either(document("_id", 1), document("half", 1)), countedSize/2 + 1, 3 * countedSize},
 		"better index":        {where("half", 1, "score", 5000), 1, oneTry},
 		"shared value":        {first(1, bson.D{}, "half", 1), 1, oneTry},
