@@ -176,10 +176,11 @@ func (r Raw) pageOf(
 
 // bounds returns the scan's inclusive lower bound and exclusive upper bound.
 func (o ScanOptions) bounds() (lower, upper []byte) {
+	lower, upper = o.Start, o.End
 	if o.Reverse {
-		return o.End, o.Start
+		lower, upper = upper, lower
 	}
-	return o.Start, o.End
+	return lower, upper
 }
 
 // check returns an error if the range is inverted.
