@@ -48,6 +48,16 @@ func TestFlippedBitInARecordIsRefused(t *testing.T) {
 	}
 }
 
+// etcd takes its new entries for ones that it has applied, so it never becomes ready.
+func TestFlippedBitInTheAppliedIndexIsRefused(t *testing.T) {
+	dir := verifiedDir(t)
+	editDatabase(t, dir, "consistent_index\x00", "consistent_index\x01")
+	defer func(usual time.Duration) { startTimeout = usual }(startTimeout)
+	startTimeout = 2 * time.Second
+	_, err := Start(step(t), config(t, dir))
+	assert.ErrorContains(t, err, "etcd has not started after 2s")
+}
+
 func TestCompactionKeepsTheChecksumValid(t *testing.T) {
 	dir := t.TempDir()
 	n := start(t, config(t, dir))

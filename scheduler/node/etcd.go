@@ -83,7 +83,7 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 		err = fmt.Errorf("%s belongs to a group with schedulers %s: set --peers%s",
 			cfg.DataDir, strings.Join(others, ", "), recoveryAdvice(e.Server))
 	} else {
-		err = e.awaitReady(ctx)
+		err = inTime(cfg, func() error { return e.awaitReady(ctx) })
 	}
 	if err != nil {
 		e.stop()
@@ -99,7 +99,7 @@ func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := verifyDatabase(cfg); err != nil {
+	if err := inTime(cfg, func() error { return verifyDatabase(cfg) }); err != nil {
 		return nil, err
 	}
 	c := etcdConfig(cfg)
@@ -221,7 +221,11 @@ func embedEtcd(cfg *Config, c *embed.Config) (*etcd, error) {
 	log := newEtcdLog(cfg)
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(log.zap())
 
-	e, err := embed.StartEtcd(c)
+	var e *embed.Etcd
+	err := inTime(cfg, func() (err error) {
+		e, err = embed.StartEtcd(c)
+		return err
+	})
 	if errors.Is(err, wal.ErrCRCMismatch) {
 		return nil, fmt.Errorf("the log in %s is corrupt (%w): %s", cfg.DataDir, err, cfg.advice())
 	}
