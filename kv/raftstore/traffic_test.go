@@ -73,7 +73,7 @@ func TestSnapshotIsNotSharedWithAnOutdatedRequest(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		n := c.leader(1, 2, 3)
 		require.NoError(c, n.write("a", "1"))
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // for a heartbeat to renew the lease
 		outdated := n.rc()
 		outdated.RegionEpoch.Version++
 		snap, _ := n.store.LocalSnapshot([]*kvrpcpb.Context{n.rc(), outdated})

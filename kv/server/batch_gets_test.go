@@ -73,7 +73,7 @@ func (s slowSnapshot) Close() error {
 
 func (s slowSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if string(key) == "slow" {
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // much longer than batchPatience
 	}
 	return s.Snapshot.Get(cf, key)
 }
@@ -178,11 +178,11 @@ func TestSlowGetDoesNotDelayItsBatch(t *testing.T) {
 
 func TestSlowSnapshotDoesNotDelayItsBatch(t *testing.T) {
 	withLease(t, Options{}, func(t *testing.T, srv *testServer, storage *leasedStorage) {
-		storage.taken = func() { time.Sleep(time.Second) }
+		storage.taken = func() { time.Sleep(time.Second) } // much longer than batchPatience
 		start := time.Now()
 		srv.inOneFrame(getRequest("a"), getRequest("b"))
 		assert.Equal(t, batchPatience, time.Since(start))
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // for the slow job to end
 	})
 }
 
@@ -203,7 +203,7 @@ func TestClientThatDoesNotReadKeepsNoSnapshotOpen(t *testing.T) {
 		gets := slices.Repeat([]*batchRequest{getRequest("a")}, 3*streamRequests)
 		stream := srv.stream()
 		send(t, stream, 0, gets...)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // for the server to go as far as it can while the client doesn't read
 		assert.NotZero(t, storage.shared.Load())
 		assert.Equal(t, storage.shared.Load(), storage.closed.Load())
 		receive(t, stream, len(gets))
