@@ -32,6 +32,7 @@
 //  3. A leader stops serving before its lease expires in etcd. It extends its lease only with a
 //     quorum of etcd members.
 //  4. Only one process uses a data directory.
+//  5. A member leads only after a majority has confirmed its history since it started.
 //
 // Example:
 //

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
@@ -212,7 +213,7 @@ func launchEtcd(cfg *Config, c *embed.Config) (*etcd, error) {
 	if self := e.Server.Cluster().Member(e.Server.MemberID()); self != nil {
 		knownAs = self.PeerURLs
 	}
-	e.stopPeers = cfg.servePeers(lis, etcdhttp.NewPeerHandler(e.GetLogger(), e.Server), knownAs...)
+	e.stopPeers = cfg.servePeers(lis, etcdhttp.NewPeerHandler(e.GetLogger(), peerServer{e.Server}), knownAs...)
 	return e, nil
 }
 
@@ -245,6 +246,22 @@ func (e *etcd) awaitReady(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// whileOpen calls read unless etcd is stopping, and reports whether it did. etcd stops itself when
+// it learns that this member has been removed, and reading its closed database would panic.
+func whileOpen(etcd *etcdserver.EtcdServer, read func()) (called bool) {
+	done := make(chan struct{})
+	etcd.GoAttach(func() { // etcd keeps its database open until this function returns
+		defer close(done)
+		read()
+		called = true
+	})
+	select {
+	case <-done:
+	case <-etcd.StopNotify():
+	}
+	return called
 }
 
 // others returns the peer addresses of the other members.

@@ -1,6 +1,7 @@
 // member: the scheduler's records and leader election, backed by etcd.
 //
 //	/tinykv/scheduler/leader       the leader's member id; deleted when its lease expires
+//	/tinykv/scheduler/started      the member that started last: see confirmHistory
 //	/tinykv/scheduler/record/NAME  the records of package server, in JSON
 
 package node
@@ -30,6 +31,7 @@ import (
 
 const (
 	leaderKey    = "/tinykv/scheduler/leader"
+	startedKey   = "/tinykv/scheduler/started"
 	recordPrefix = "/tinykv/scheduler/record/"
 
 	// leaseSeconds is how long a crashed leader blocks the next election.
@@ -55,6 +57,9 @@ type member struct {
 	leadership atomic.Pointer[leadership] // the latest leadership, which may have ended; nil before the first
 
 	verify func(context.Context) error // checks the data that Load has read; may be nil
+	// confirm checks that the group has this member's history up to a revision. It is nil if no
+	// check is needed, or once one has passed. Only Campaign uses it.
+	confirm func(ctx context.Context, revision int64) error
 }
 
 // newMember returns a scheduler's member. Each scheduler is also an etcd member and uses its etcd
@@ -79,7 +84,9 @@ func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOpti
 	select {
 	case <-m.etcd.ReadyNotify():
 	case <-ctx.Done():
-		return nil, m.noMajority()
+	}
+	if err := m.checkReady(); err != nil {
+		return nil, err
 	}
 	res, err := m.client.Get(ctx, key, options...)
 	switch {
@@ -89,6 +96,21 @@ func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOpti
 		return nil, etcdError("read from etcd", err)
 	}
 	return res, nil
+}
+
+// checkReady returns an error that says why etcd is not ready, or nil if it is.
+func (m *member) checkReady() error {
+	select {
+	case <-m.etcd.ReadyNotify():
+		return nil
+	default:
+	}
+	if m.etcd.Leader() == 0 {
+		return m.noMajority()
+	}
+	// etcd skips all new entries if a flipped bit has raised its applied index.
+	return fmt.Errorf("scheduler %s has not caught up with the others: if this persists for several minutes, its "+
+		"database is corrupt: see doc/operations/troubleshooting.md", m.etcd.Cfg.Name)
 }
 
 // noMajority returns the error that a member reports when its etcd has no leader.
@@ -114,26 +136,14 @@ func recoveryAdvice(etcd *etcdserver.EtcdServer) string {
 
 // localMeta returns this member's copy of the cluster record, or the zero Meta if there is none. It
 // doesn't need a majority, because a Serializable read uses only local data.
-//
-// etcd stops itself when it learns that this member has been removed, and reading its closed
-// database would panic. GoAttach runs the read only if etcd is not stopping, and delays the
-// shutdown.
-func localMeta(etcd *etcdserver.EtcdServer) cluster.Meta {
-	found := make(chan cluster.Meta, 1)
-	etcd.GoAttach(func() {
-		var meta cluster.Meta
+func localMeta(etcd *etcdserver.EtcdServer) (meta cluster.Meta) {
+	whileOpen(etcd, func() {
 		req := &etcdserverpb.RangeRequest{Key: []byte(recordPrefix + server.RecordCluster), Serializable: true}
 		if res, err := etcd.Range(context.Background(), req); err == nil && len(res.Kvs) > 0 {
 			_ = json.Unmarshal(res.Kvs[0].Value, &meta) // if the record is corrupt, the leader reports it
 		}
-		found <- meta
 	})
-	select {
-	case meta := <-found:
-		return meta
-	case <-etcd.StoppingNotify():
-		return cluster.Meta{}
-	}
+	return meta
 }
 
 // hasTiDB implements server.Options.HasTiDB. TiDB writes this key when it first starts and never
@@ -217,6 +227,12 @@ func (m *member) Members(ctx context.Context) (all []server.MemberInfo, leader *
 
 // Campaign implements server.Member.
 func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
+	if m.confirm != nil {
+		if err := m.confirmHistory(ctx); err != nil {
+			return nil, err
+		}
+		m.confirm = nil
+	}
 	for {
 		res, err := m.get(ctx, leaderKey)
 		if err != nil {
@@ -241,6 +257,21 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 			return l, nil
 		}
 	}
+}
+
+// confirmHistory compares this member's history with the group's. It writes a key first, because a
+// member that has skipped the latest write would otherwise look like one that is merely behind.
+func (m *member) confirmHistory(ctx context.Context) error {
+	if _, err := m.get(ctx, startedKey); err != nil { // its errors explain why etcd is unavailable
+		return err
+	}
+	writing, cancel := context.WithTimeout(ctx, m.ttl())
+	defer cancel()
+	res, err := m.client.Put(writing, startedKey, m.name)
+	if err != nil {
+		return etcdError("write to etcd", err)
+	}
+	return m.confirm(ctx, res.Header.Revision)
 }
 
 // awaitDeletion returns when the leader key is deleted at or after the given revision. It waits for
@@ -273,6 +304,7 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 		return nil, nil // another member won the race; the unused lease expires on its own
 	}
 	l := &leadership{
+		etcd:     m.etcd,
 		client:   m.client,
 		lease:    lease.ID,
 		ttl:      m.ttl(),
@@ -294,6 +326,7 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 //     from before it sent the renewal, and its clock keeps running while the machine is asleep.
 //  2. A write succeeds only if the leader key has not changed since this leadership wrote it.
 type leadership struct {
+	etcd     *etcdserver.EtcdServer
 	client   *clientv3.Client
 	lease    clientv3.LeaseID
 	ttl      time.Duration
@@ -387,6 +420,9 @@ func (l *leadership) Save(records map[string][]byte) error {
 	defer cancel()
 	stillLeads := clientv3.Compare(clientv3.ModRevision(leaderKey), "=", l.revision)
 	res, err := l.client.Txn(ctx).If(stillLeads).Then(writes...).Commit()
+	if err == nil {
+		err = flushIfAlone(ctx, l.etcd)
+	}
 	if err != nil {
 		l.stop()
 		return etcdError("write to etcd", err)

@@ -116,8 +116,9 @@ type Node struct {
 	server *server.Server
 	http   *http.Server
 
-	err     chan error // holds the first fatal error: see Err
-	closing sync.Once
+	err         chan error // holds the first fatal error: see Err
+	cancelStart context.CancelFunc
+	closing     sync.Once
 }
 
 // Start starts a scheduler and returns once it is serving and there is a leader. With several
@@ -125,7 +126,9 @@ type Node struct {
 // Start returns. Any error is a single line that says what to do.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	n := &Node{err: make(chan error, 1)}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	n := &Node{err: make(chan error, 1), cancelStart: cancel}
 	defer func() {
 		if err != nil {
 			_ = n.Close(context.WithoutCancel(ctx)) // err is the cause
@@ -141,7 +144,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	// Register the scheduler's service on etcd's gRPC server, because TiKV clients expect both
 	// services at the same address.
 	m := newMember(n.etcd.Server, n.client, cfg.alone())
-	m.verify = n.guardDatabase(&cfg)
+	n.guardDatabase(&cfg, m)
 	options := append(server.GRPCOptions(), grpc.ConnectionTimeout(listener.HandshakeTimeout))
 	grpcServer := v3rpc.Server(n.etcd.Server, nil, nil, options...) // no TLS config, no extra interceptor
 	reflection.Register(grpcServer)
@@ -162,23 +165,22 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	// why, and an administrator can use it to clear etcd's alarms.
 	n.serve(&cfg)
 
-	// Wait for a leader. If etcd stops, now or after Start returns, the node has failed and the
-	// wait ends.
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	// If etcd stops, now or after Start returns, the node has failed.
 	go func() {
 		<-n.etcd.Server.StopNotify()
 		n.fail(errStopped)
-		cancel()
 	}()
-	if err := n.server.AwaitLeader(ctx); err != nil {
+	if err = n.server.AwaitLeader(ctx); err == nil {
+		err = n.etcd.updatePeerAddr(ctx, &cfg)
+	}
+	if err != nil {
 		select {
 		case err = <-n.err: // a node failure is the real cause
 		default:
 		}
 		return nil, err
 	}
-	return n, n.etcd.updatePeerAddr(ctx, &cfg)
+	return n, nil
 }
 
 // openEtcd locks the data directory, starts this scheduler's etcd member, and connects to it.
@@ -193,11 +195,11 @@ func (n *Node) openEtcd(ctx context.Context, cfg *Config) (err error) {
 	return nil
 }
 
-// guardDatabase maintains the checksum of etcd's database. It returns a function that verifies the
-// database, and fails the node if it is corrupt.
-func (n *Node) guardDatabase(cfg *Config) (verify func(context.Context) error) {
+// guardDatabase maintains the checksum of etcd's database, and makes m compare the database with
+// that checksum and with the rest of the group. If the database is corrupt, the node fails.
+func (n *Node) guardDatabase(cfg *Config, m *member) {
 	sums := startChecksummer(cfg, n.etcd.Server, n.client)
-	return func(ctx context.Context) error {
+	m.verify = func(ctx context.Context) error {
 		intact, err := sums.intact(ctx)
 		if err == nil && !intact {
 			err = corruptDatabase(cfg, differsFromChecksum)
@@ -205,9 +207,23 @@ func (n *Node) guardDatabase(cfg *Config) (verify func(context.Context) error) {
 		}
 		return err
 	}
+	if cfg.alone() {
+		return
+	}
+	m.confirm = func(ctx context.Context, revision int64) error {
+		err := n.etcd.compareHistory(ctx, cfg, revision)
+		if errors.Is(err, errOutvoted) {
+			err = corruptDatabase(cfg, err)
+			n.fail(err)
+		} else if errors.Is(err, errDiffers) {
+			n.fail(err) // as etcd's leader, this member could send a corrupt snapshot to the third one
+		}
+		return err
+	}
 }
 
 // fail sends err on the Err channel, unless err is nil or the channel still holds an earlier error.
+// It also ends Start's wait for a leader.
 func (n *Node) fail(err error) {
 	if err == nil {
 		return
@@ -216,6 +232,7 @@ func (n *Node) fail(err error) {
 	case n.err <- err:
 	default: // the first error is the cause
 	}
+	n.cancelStart()
 }
 
 // ClusterID returns the cluster id, which is never 0.

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// startTimeout limits each step of the start that depends only on this member's files. Such a step
-// usually takes less than a second. Tests shorten it.
+// startTimeout limits each step of the start that doesn't wait for a majority. Such a step usually
+// takes less than a second, but a joining member may also wait about ten seconds for each frozen
+// peer. Tests shorten the timeout.
 var startTimeout = time.Minute
 
 // inTime runs such a step. Nothing can interrupt it, so after a timeout it keeps running until the
