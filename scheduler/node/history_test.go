@@ -166,8 +166,9 @@ func TestCanceledReadIsNotBlamedOnTheDatabase(t *testing.T) {
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 20 { // select chooses at random among its ready cases
-		_, err := m.get(canceled, leaderKey)
-		assert.ErrorIs(t, err, context.Canceled)
+		if _, err := m.get(canceled, leaderKey); err != nil { // the read may also finish first
+			assert.ErrorIs(t, err, context.Canceled)
+		}
 	}
 }
 
