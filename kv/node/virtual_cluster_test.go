@@ -195,7 +195,7 @@ func (c *virtualCluster) startScheduler() {
 func (c *virtualCluster) stopScheduler() {
 	if c.scheduler != nil {
 		c.schedulerSockets.closeAll()
-		assert.NoError(c.t, c.scheduler.Close(context.Background()))
+		c.scheduler.Close(context.Background())
 	}
 }
 

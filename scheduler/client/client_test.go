@@ -80,7 +80,7 @@ func (n *network) scheduler(t testing.TB, addr string, m server.Member) (stop fu
 	var once sync.Once
 	stop = func() {
 		once.Do(func() {
-			assert.NoError(t, s.Close(t.Context()))
+			s.Close(t.Context())
 			assert.NoError(t, <-served)
 		})
 	}
@@ -88,7 +88,7 @@ func (n *network) scheduler(t testing.TB, addr string, m server.Member) (stop fu
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		once.Do(func() {
-			_ = s.Close(ctx)
+			s.Close(ctx)
 			<-served
 		})
 	})

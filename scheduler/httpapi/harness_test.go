@@ -76,7 +76,7 @@ func (h *harness) start() {
 		Now:       func() time.Time { return time.Unix(startSeconds+h.seconds.Load(), 0) },
 	})
 	require.NoError(h, err)
-	h.Cleanup(func() { _ = s.Close(context.Background()) })
+	h.Cleanup(func() { s.Close(context.Background()) })
 	h.server = s
 }
 

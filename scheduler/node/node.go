@@ -258,7 +258,7 @@ func (n *Node) Err() <-chan error { return n.err }
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.closing.Do(func() {
 		if n.server != nil {
-			err = n.server.Close(ctx)
+			n.server.Close(ctx)
 			_ = n.http.Close() // the error says that the listener is already closed
 		}
 		if n.client != nil {
@@ -268,7 +268,7 @@ func (n *Node) Close(ctx context.Context) (err error) {
 			n.etcd.stop()
 		}
 		if n.lock != nil {
-			err = errors.Join(err, n.lock.Close())
+			err = n.lock.Close()
 		}
 	})
 	return err

@@ -23,7 +23,7 @@ func TestClusterKeepsItsAPI(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, "raw", string(res.GetItems()[0].GetPayload()))
 		assert.Equal(t, pdpb.ErrorType_GLOBAL_CONFIG_NOT_FOUND, res.GetItems()[1].GetError().GetType())
-		require.NoError(t, r.server.Close(t.Context()))
+		r.server.Close(t.Context())
 	}
 
 	// Starting with the other API fails.

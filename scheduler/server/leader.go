@@ -149,15 +149,14 @@ func (l *leader) now() time.Time { return l.clock.now() }
 
 // stop rejects calls waiting for timestamps and stops the leader's goroutines. It then saves the
 // regions if the leadership is still valid.
-func (l *leader) stop() error {
+func (l *leader) stop() {
 	l.timestamps.stop()
 	close(l.stopping)
 	l.background.Wait()
 	l.timestamps.wait()
-	if !l.Valid() {
-		return nil
+	if l.Valid() {
+		l.trySaveRegions()
 	}
-	return l.saveRegions()
 }
 
 // leaderOf returns the leader's state if this server is the leader and the request is for its

@@ -169,7 +169,7 @@ func TestNextLeaderAcceptsAStoreAtTheAddressOfATombstone(t *testing.T) {
 	require.Nil(t, putStore(t, r, &metapb.Store{Id: 7, Address: "kv:7"}))
 	require.Nil(t, putStore(t, r, &metapb.Store{Id: 7, State: metapb.StoreState_Tombstone}))
 	require.Nil(t, putStore(t, r, &metapb.Store{Id: 1, Address: "kv:7"}))
-	require.NoError(t, r.server.Close(t.Context()))
+	r.server.Close(t.Context())
 
 	store, err := run(t, member).GetStore(t.Context(), &pdpb.GetStoreRequest{Header: header(), StoreId: 1})
 	require.NoError(t, err)
@@ -206,7 +206,7 @@ func placementWith(t *testing.T, member server.Member, flags balance.Options) (u
 		used = s.Balancer.Options()
 		return nil
 	}))
-	require.NoError(t, r.server.Close(t.Context()))
+	r.server.Close(t.Context())
 	return used
 }
 
@@ -216,7 +216,7 @@ func bootstrappedWith(t *testing.T, flags balance.Options) server.Member {
 	member := newMember()
 	r := runWith(t, server.Options{Member: member, Balance: flags, ClusterID: testClusterID})
 	bootstrap(t, r)
-	require.NoError(t, r.server.Close(t.Context()))
+	r.server.Close(t.Context())
 	return member
 }
 
@@ -253,7 +253,7 @@ func TestWarningNamesTheWayToWeakenThePlacement(t *testing.T) {
 		Logger:  slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	require.NoError(t, r.server.Configure(server.Settings{"max-replicas": "3"}))
-	require.NoError(t, r.server.Close(t.Context()))
+	r.server.Close(t.Context())
 
 	assert.Regexp(t, "WARN .*POST /pd/api/v1/config.* flag=3 replicas=5", log.String())
 	assert.Equal(t, 3, placementWith(t, member, server.DefaultBalance()).Replicas)
@@ -263,7 +263,7 @@ func TestWarningNamesTheWayToWeakenThePlacement(t *testing.T) {
 func logOfStart(t *testing.T, member server.Member, flags balance.Options) string {
 	var log strings.Builder
 	r := runWith(t, server.Options{Member: member, Balance: flags, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	require.NoError(t, r.server.Close(t.Context()))
+	r.server.Close(t.Context())
 	return log.String()
 }
 
@@ -271,7 +271,7 @@ func TestLeaderWarnsIfASettingIsWeakerThanItsFlag(t *testing.T) {
 	member := bootstrappedWith(t, server.DefaultBalance())
 	r := runWith(t, server.Options{Member: member, Balance: server.DefaultBalance()})
 	require.NoError(t, r.server.Configure(server.Settings{"max-replicas": "5", "location-labels": "host"}))
-	require.NoError(t, r.server.Close(t.Context()))
+	r.server.Close(t.Context())
 	assert.NotContains(t, logOfStart(t, member, server.DefaultBalance()), "WARN")
 
 	log := logOfStart(t, member, balance.Options{Replicas: 7, LocationLabels: []string{"zone"}})

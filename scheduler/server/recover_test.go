@@ -59,7 +59,7 @@ func TestOldCopyIsRecoveredWithItsStores(t *testing.T) {
 	member := newMember()
 	r := run(t, member)
 	bootstrap(t, r)
-	require.NoError(t, r.server.Close(t.Context()))
+	r.server.Close(t.Context())
 	r = runWith(t, server.Options{Member: member, Recover: recovery()})
 	assertWaitsForStores(t, r)
 	store, err := r.GetStore(t.Context(), &pdpb.GetStoreRequest{Header: header(), StoreId: 1})
@@ -74,7 +74,7 @@ func TestRecoveryReplacesOnlyAClusterWithoutStores(t *testing.T) {
 	member, mistake := newMember(), recovery()
 	mistake.ClusterID = 43
 	mistaken := runWith(t, server.Options{Member: member, Recover: mistake})
-	require.NoError(t, mistaken.server.Close(t.Context()))
+	mistaken.server.Close(t.Context())
 
 	r := runWith(t, server.Options{Member: member, Recover: recovery()})
 	put, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{
@@ -83,7 +83,7 @@ func TestRecoveryReplacesOnlyAClusterWithoutStores(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Nil(t, put.GetHeader().GetError())
-	require.NoError(t, r.server.Close(t.Context()))
+	r.server.Close(t.Context())
 
 	_, err = server.New(t.Context(), server.Options{Member: member, Recover: mistake})
 	assert.ErrorContains(t, err, "cluster 42, which has stores")

@@ -176,14 +176,20 @@ func (l *leader) flushRegions() {
 		case <-l.stopping:
 			return
 		}
-		if err := l.saveRegions(); err != nil {
-			l.log.Error("could not save the regions; the stores will report them again after a restart", "err", err)
-		}
+		l.trySaveRegions()
 		select {
 		case <-time.After(regionSaveInterval):
 		case <-l.stopping:
 			return
 		}
+	}
+}
+
+// trySaveRegions only logs a failure, because nothing is lost. For example, the last scheduler of a
+// group to stop has no majority.
+func (l *leader) trySaveRegions() {
+	if err := l.saveRegions(); err != nil {
+		l.log.Error("could not save the regions; the stores will report them again after a restart", "err", err)
 	}
 }
 

@@ -97,7 +97,6 @@ type Server struct {
 	led        chan struct{}  // closed when this server first becomes the leader
 	failed     chan struct{}  // closed if this server can never lead
 	failure    error          // why it can never lead; valid once failed is closed
-	stopped    error          // the error from stopping the last leadership; valid once campaigner is done
 }
 
 // New returns a server as soon as it is the leader or knows the leader. The server isn't listening
@@ -105,7 +104,7 @@ type Server struct {
 func New(ctx context.Context, opts Options) (*Server, error) {
 	s := Start(opts)
 	if err := s.AwaitLeader(ctx); err != nil {
-		_ = s.Close(context.WithoutCancel(ctx)) // err is the cause
+		s.Close(context.WithoutCancel(ctx))
 		return nil, err
 	}
 	return s, nil
@@ -238,7 +237,7 @@ func (s *Server) campaign() {
 		case <-s.ctx.Done():
 		}
 		s.leader.Store(nil)
-		s.stopped = l.stop()
+		l.stop()
 		leadership.Resign(context.WithoutCancel(s.ctx))
 	}
 }
@@ -296,8 +295,7 @@ func (s *Server) Serve(lis net.Listener) error {
 // Close ends all streams. If the server is the leader, Close saves the regions and resigns. It then
 // waits up to a second for in-flight calls, or less if ctx is done. Calling Close again has no
 // effect.
-func (s *Server) Close(ctx context.Context) error {
-	var err error
+func (s *Server) Close(ctx context.Context) {
 	s.closeOnce.Do(func() {
 		s.cancel()
 		s.campaigner.Wait()
@@ -314,10 +312,8 @@ func (s *Server) Close(ctx context.Context) error {
 			s.grpc.Stop()
 			<-stopped
 		}
-		err = s.stopped
 		s.log.Info("scheduler closed")
 	})
-	return err
 }
 
 // ClusterID returns the cluster id, which is never 0 after AwaitLeader.

@@ -65,7 +65,7 @@ func runWith(t *testing.T, opts server.Options) *running {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		_ = s.Close(ctx)
+		s.Close(ctx)
 		_ = r.conn.Close()
 	})
 	return r
@@ -306,7 +306,7 @@ func TestRestartKeepsAcknowledgedChanges(t *testing.T) {
 		id = next.Id
 		timestamp = asInteger(ts.Timestamp)
 		safePoint += 100
-		assert.NoError(t, r.server.Close(t.Context()))
+		r.server.Close(t.Context())
 	}
 }
 
@@ -377,7 +377,7 @@ func TestCloseEndsStreams(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for range 2 { // the second Close does nothing
-		require.NoError(t, r.server.Close(ctx))
+		r.server.Close(ctx)
 		assert.NoError(t, ctx.Err())
 	}
 	assert.NoError(t, <-r.served)
