@@ -85,12 +85,11 @@ func hitOpensAtItsMarkedWord(t *testing.T, r *reader) {
 			require.True(t, r.has("#results a"), query)
 			r.Await(fmt.Sprintf(`results.querySelectorAll("a:not([href*='index.html'])")[%d].click() ?? true`, hit-1))
 			r.arrive()
-			var isInView bool
-			r.Eval(`[...document.querySelectorAll("mark, .marked")].some((mark) => {
+			t.Logf("hit %d for %s must come into view", hit, query)
+			r.AwaitPage(`[...document.querySelectorAll("mark, .marked")].some((mark) => {
 				const [box] = mark.getClientRects();
 				return box && document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) === mark;
-			})`, &isInView)
-			assert.True(t, isInView, "hit %d for %s", hit, query)
+			})`)
 		}
 	}
 	r.Screenshot("marked")
