@@ -489,7 +489,7 @@ func (c *virtualCluster) await(timeout time.Duration, check func() error) {
 	end := time.Now().Add(timeout)
 	for err != nil && time.Now().Before(end) {
 		c.log.Info("waiting", "err", err)
-		time.Sleep(500 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond) // the polling interval, in virtual time
 		err = check()
 	}
 	require.NoError(c.t, err, "after %v; the health report is:\n%v", timeout, c.health())

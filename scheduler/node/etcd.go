@@ -80,7 +80,7 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	// The scheduler was started without peers. If etcd's data directory lists other members, the
 	// scheduler could never reach a majority. The exception is a recovery, in which etcd forgets
 	// them.
-	if others := e.others(); len(others) > 0 && !c.ForceNewCluster {
+	if others := otherVoters(e.Server); len(others) > 0 && !c.ForceNewCluster {
 		err = fmt.Errorf("%s belongs to a group with schedulers %s: set --peers%s",
 			cfg.DataDir, strings.Join(others, ", "), recoveryAdvice(e.Server))
 	} else {
@@ -141,7 +141,7 @@ func checkSurvivor(ctx context.Context, cfg *Config) (hadOthers bool, err error)
 	if err != nil {
 		return false, err
 	}
-	others := e.others()
+	others := otherVoters(e.Server)
 	meta := localMeta(e.Server)
 	e.stop()
 	if err := cfg.Recover.Check(meta); err != nil {
@@ -264,10 +264,10 @@ func whileOpen(etcd *etcdserver.EtcdServer, read func()) (called bool) {
 	return called
 }
 
-// others returns the peer addresses of the other members.
-func (e *etcd) others() (addrs []string) {
-	for _, m := range e.Server.Cluster().Members() {
-		if m.ID != e.Server.MemberID() {
+// otherVoters returns the peer addresses of the other members, except learners.
+func otherVoters(etcd *etcdserver.EtcdServer) (addrs []string) {
+	for _, m := range etcd.Cluster().Members() {
+		if m.ID != etcd.MemberID() && !m.IsLearner {
 			addrs = append(addrs, hostOf(m.PeerURLs[0]))
 		}
 	}

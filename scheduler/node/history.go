@@ -84,16 +84,6 @@ func (e *etcd) compareHistory(ctx context.Context, cfg *Config, revision int64) 
 		"or check the network", strings.Join(reasons, "; "))
 }
 
-// otherVoters returns the peer addresses of the other members, except learners.
-func otherVoters(etcd *etcdserver.EtcdServer) (addrs []string) {
-	for _, m := range etcd.Cluster().Members() {
-		if m.ID != etcd.MemberID() && !m.IsLearner {
-			addrs = append(addrs, hostOf(m.PeerURLs[0]))
-		}
-	}
-	return addrs
-}
-
 // compareWith returns nil if the member at the peer address addr has this member's history up to a
 // revision, and errDiffers if it has a different one.
 func (e *etcd) compareWith(ctx context.Context, cfg *Config, addr string, revision int64) error {

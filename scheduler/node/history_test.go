@@ -120,7 +120,7 @@ func TestSchedulerThatRepeatedAWriteStops(t *testing.T) {
 	assert.ErrorContains(t, g.restart(), outvoted)
 }
 
-// Without the third scheduler, nobody can tell which of the two databases is right.
+// Without the third scheduler, neither database has a majority.
 func TestSchedulerThatDiffersFromItsOnlyPeerStopsWithoutTakingTheBlame(t *testing.T) {
 	g := stopOneOfThree(t)
 	g.skipAWrite()
