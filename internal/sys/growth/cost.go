@@ -17,6 +17,9 @@ const (
 	clockTick = 10 * time.Millisecond
 	// sampleInterval is how often memory is read, because a process may exit before the work ends.
 	sampleInterval = 200 * time.Millisecond
+	// flushDelay covers the flush with which a store revises a region's size estimate, up to five
+	// seconds after making it (kv/node/splits.go). The store looks idle until then.
+	flushDelay = 6 * time.Second
 	// settleTimeout is long enough for the compactions after the largest preparation.
 	settleTimeout = 10 * time.Second
 )
@@ -36,9 +39,10 @@ func (c cost) String() string {
 	return fmt.Sprintf("%.2f", c.cpu.Seconds())
 }
 
-// settle waits until the processes are nearly idle, or for settleTimeout. Otherwise the compactions
-// that follow a job's preparation would count as its work.
+// settle waits for flushDelay, and then until the processes are nearly idle or settleTimeout has
+// passed. Otherwise the compactions that follow a job's preparation would count as its work.
 func settle() {
+	time.Sleep(flushDelay)
 	for end := time.Now().Add(settleTimeout); time.Now().Before(end); {
 		before := familyCPU()
 		time.Sleep(sampleInterval)
