@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -84,6 +85,24 @@ func (d database) countCommitted() int {
 	return d.count(txn.All(d.ctx, client.ScanOptions{}))
 }
 
+// awaitCollection waits until the stores have deleted the old versions of the pairs. They start
+// collecting up to 12 seconds after the safe point advances (kv/node/gc.go).
+func (d database) awaitCollection(pairs []client.Pair) {
+	// A failed collection must fail the job, and not be measured until a later one succeeds.
+	ctx, cancel := context.WithTimeout(d.ctx, 3*time.Minute)
+	defer cancel()
+	for _, p := range pairs {
+		for {
+			records, err := d.client.Records(ctx, p.Key)
+			require.NoError(d.b, err, "waiting for the stores to collect key %s", p.Key)
+			if len(records.Versions) == 1 {
+				break
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+	}
+}
+
 type job = growth.Job[database]
 
 // onRawPairs returns a job on a database with n raw pairs.
@@ -157,11 +176,13 @@ var clientJobs = []job{
 	onCommittedPairs("n times `Txn.LockKeys`", 300, func(d database, pairs []client.Pair) {
 		d.inTxn(pairs, func(txn *client.Txn, p client.Pair) error { return txn.LockKeys(d.ctx, p.Key) })
 	}),
-	onCommittedPairs("overwrite n keys and collect garbage", 5000, func(d database, pairs []client.Pair) {
+	// The size is large enough for the work to outweigh the idle stores' CPU time during the wait.
+	onCommittedPairs("overwrite n keys and collect garbage", 20000, func(d database, pairs []client.Pair) {
 		d.inTxn(pairs, set)
 		now, err := d.client.Scheduler().Timestamp(d.ctx)
 		require.NoError(d.b, err)
 		d.must(d.client.CollectGarbage(d.ctx, now.Uint64()))
+		d.awaitCollection(pairs[:100]) // the pairs are in random order, so these span the keys
 	}),
 }
 
