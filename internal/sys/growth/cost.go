@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -80,6 +81,28 @@ func measure(work func()) cost {
 	}()
 	sampler.Wait()
 	c.cpu = familyCPU() - before
+	return c
+}
+
+// measureLessIdle measures work that waits for the system's timers, and subtracts the idle
+// system's CPU time. The wait is about as long at both sizes, so it would lower the ratio.
+//
+// After the work, it watches the system for as long again, in several periods. The median period
+// counts as idle, so the CPU time of a late compaction in one of the others counts as work.
+func measureLessIdle(work func()) cost {
+	const periods = 3
+	start := time.Now()
+	c := measure(work)
+	period := time.Since(start) / periods
+	var later []time.Duration
+	for range periods {
+		cpu := measure(func() { time.Sleep(period) }).cpu
+		later = append(later, cpu)
+		c.cpu += cpu
+	}
+	slices.Sort(later)
+	idle := periods * later[periods/2]
+	c.cpu -= 2 * idle // during the work, and after it
 	return c
 }
 

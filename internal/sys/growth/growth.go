@@ -59,6 +59,7 @@ type Job[S any] struct {
 	// Prepare loads the data, and returns the work to measure.
 	Prepare func(system S, in Input) (work func())
 	NoPeer  bool // the peer has no such feature
+	Waits   bool // the work waits for the system's timers, so idle CPU time is subtracted
 }
 
 // Interface is one way for users to call us. T is *testing.T or *testing.B.
@@ -98,7 +99,13 @@ func Measure[T tester[T], S any](t T, through Interface[T, S]) {
 				work := job.Prepare(start(t), Input{n, rand.New(rand.NewPCG(seed, 0))})
 				debug.FreeOSMemory() // earlier garbage must not count as time or memory
 				settle()
-				c = measure(work)
+				if job.Waits {
+					net := measureLessIdle(work)
+					require.Positive(t, net.cpu, "the CPU time that remains after subtracting the idle time")
+					c = net
+				} else {
+					c = measure(work)
+				}
 			})
 			return c
 		}

@@ -124,6 +124,23 @@ func onCommittedPairs(name string, size int, work func(database, []client.Pair))
 	}}
 }
 
+// garbageCollectionJob includes the work that the stores do later, on their own timers. Otherwise
+// only the larger size would last long enough to pay for it.
+func garbageCollectionJob() job {
+	const reclaimInterval = 15 * time.Second // see kv/node/reclaim.go
+	// Both sizes overflow the memtable, and the work outweighs the noise in the idle CPU time.
+	j := onCommittedPairs("overwrite n keys and collect garbage", 50000, func(d database, pairs []client.Pair) {
+		d.inTxn(pairs, set)
+		now, err := d.client.Scheduler().Timestamp(d.ctx)
+		require.NoError(d.b, err)
+		d.must(d.client.CollectGarbage(d.ctx, now.Uint64()))
+		d.awaitCollection(pairs[:100]) // the pairs are in random order, so these span the keys
+		time.Sleep(reclaimInterval)    // for the stores to start compacting what they have deleted
+	})
+	j.Waits = true
+	return j
+}
+
 var clientJobs = []job{
 	{Name: "put n pairs in batches", Size: 20000, Prepare: func(d database, in growth.Input) func() {
 		pairs := pairsOf(in)
@@ -176,14 +193,7 @@ var clientJobs = []job{
 	onCommittedPairs("n times `Txn.LockKeys`", 300, func(d database, pairs []client.Pair) {
 		d.inTxn(pairs, func(txn *client.Txn, p client.Pair) error { return txn.LockKeys(d.ctx, p.Key) })
 	}),
-	// The size is large enough for the work to outweigh the idle stores' CPU time during the wait.
-	onCommittedPairs("overwrite n keys and collect garbage", 20000, func(d database, pairs []client.Pair) {
-		d.inTxn(pairs, set)
-		now, err := d.client.Scheduler().Timestamp(d.ctx)
-		require.NoError(d.b, err)
-		d.must(d.client.CollectGarbage(d.ctx, now.Uint64()))
-		d.awaitCollection(pairs[:100]) // the pairs are in random order, so these span the keys
-	}),
+	garbageCollectionJob(),
 }
 
 func BenchmarkGrowthTableOfTheClient(b *testing.B) {
