@@ -157,7 +157,7 @@ var directions = map[string][]string{
 	"kv/node/standalone": {"kv/engine", "kv/region/...", "proto/..."},
 	"kv/server": {
 		"kv/coprocessor", "kv/backup", "kv/engine", "kv/region/...", "kv/raw", "kv/txn/mvcc", "kv/txn/...",
-		"kv/server/fastcommit", "kv/server/latch", "kv/server/codec", "proto/...",
+		"kv/server/fastcommit", "kv/server/latch", "kv/server/codec", "proto/...", "internal/sys/atomicfile",
 	},
 	"kv/client/routing": {"kv/region"},
 	"kv/client": {
@@ -175,6 +175,7 @@ var directions = map[string][]string{
 	"kv/tools/shell": {
 		"kv/node/statusapi", "internal/sys/failpoint", "kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...",
 		"kv/txn", "scheduler/client", "scheduler/cluster", "internal/screen", "internal/sys/tilde",
+		"internal/sys/atomicfile",
 	},
 	"kv/node/statusapi": {"kv/raftstore/recovery", "kv/security"},
 	"kv/node": {
@@ -219,8 +220,7 @@ var directions = map[string][]string{
 
 	"labs/...": {
 		"labs/...", "internal/screen/...", "internal/style", "internal/sys/listener", "internal/sys/tilde",
-		"internal/sys/filelock",
-		"internal/tracedir",
+		"internal/sys/filelock", "internal/sys/atomicfile", "internal/tracedir",
 	},
 	"labs/scene": {"internal/screen", "internal/style"},
 	"labs/scene/...": {

@@ -9,11 +9,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"google.golang.org/grpc"
 
+	"tinykv/internal/sys/atomicfile"
 	"tinykv/kv/backup"
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
@@ -140,7 +140,7 @@ func (b backupService) save(
 		// "write" in the name.
 		rangeHash := sha256.Sum256(fmt.Appendf(nil, "%x-%x", keys.Start, keys.End))
 		name := fmt.Sprintf("%d_%.12x_%d_write.data", rc.GetRegionId(), rangeHash, ts)
-		sum, err := writeDataFile(dir, name, func(w *backup.Writer) error {
+		sum, err := writeDataFile(filepath.Join(dir, name), func(w *backup.Writer) error {
 			return export(snap, res.StartKey, res.EndKey, read, w)
 		})
 		if err == nil && sum.Pairs > 0 {
@@ -204,36 +204,21 @@ func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Wr
 	return nil
 }
 
-// writeDataFile calls fill to write a temporary file in dir. It then syncs the file, renames it to
-// name, and syncs the directory. If fill writes no pairs, no file is left behind.
-func writeDataFile(dir, name string, fill func(*backup.Writer) error) (sum backup.Summary, err error) {
-	file, err := os.CreateTemp(dir, name+".*.tmp")
+// writeDataFile calls fill to write the file at path, and makes it durable. If fill writes no
+// pairs, no file is left behind.
+func writeDataFile(path string, fill func(*backup.Writer) error) (sum backup.Summary, err error) {
+	file, err := atomicfile.Replace(path, 0o600) // a retried request may write the same file
 	if err != nil {
 		return sum, fmt.Errorf("%w: BR and all stores must share the directory", err)
 	}
-	defer os.Remove(file.Name())
-	defer file.Close()
+	defer file.Discard()
 	w := backup.NewWriter(file)
 	if err := fill(w); err != nil {
 		return sum, err
 	}
 	sum, err = w.Finish()
-	if err != nil {
+	if err != nil || sum.Pairs == 0 {
 		return sum, err
 	}
-	if sum.Pairs == 0 {
-		return sum, nil // the deferred Remove deletes the empty file
-	}
-	if err := file.Sync(); err != nil {
-		return sum, err
-	}
-	if err := os.Rename(file.Name(), filepath.Join(dir, name)); err != nil {
-		return sum, err
-	}
-	parent, err := os.Open(dir)
-	if err != nil {
-		return sum, err
-	}
-	defer parent.Close()
-	return sum, parent.Sync()
+	return sum, file.Commit()
 }

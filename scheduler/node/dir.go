@@ -107,7 +107,7 @@ func lockNewDir(dir string) (*filelock.Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := atomicfile.Write(vfs.Default, filepath.Join(dir, formatName), []byte(format)); err != nil {
+	if err := atomicfile.Write(atomicfile.OS, filepath.Join(dir, formatName), []byte(format)); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot write to the scheduler's directory: %w", err), lock.Close())
 	}
 	return lock, nil

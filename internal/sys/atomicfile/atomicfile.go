@@ -1,83 +1,118 @@
-// Package atomicfile replaces small files in such a way that a crash can't corrupt them.
+// Package atomicfile replaces files in such a way that no failure leaves a partial one.
 //
-//	write PATH.tmp ─► sync PATH.tmp ─► rename to PATH ─► sync the directory ─► Write returns
+//	write a temporary file ─► sync it ─► rename it to PATH ─► sync the directory ─► Commit returns
 //
-// After a crash at any point, PATH holds either the old or the new content in full.
+// After an error or a crash at any point, PATH holds either the old or the new content in full.
+// Create and Write are for a directory that the caller has locked. Replace is for any other path.
 package atomicfile
 
 import (
 	"bytes"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TempSuffix is the suffix of the file that a crash may leave next to PATH. The next Write to PATH
-// replaces that file.
+// TempSuffix is the suffix of the file that a crash may leave next to PATH. The next Create or
+// Write for PATH replaces that file.
 const TempSuffix = ".tmp"
 
-// Write replaces the content of the file at path, creating the file if necessary. If it returns
-// nil, the new content is durable. After an error, the file holds either the old or the new
-// content.
-func Write(fs vfs.FS, path string, data []byte) error {
+// Handle is an open file or directory.
+type Handle interface {
+	io.WriteCloser
+	Sync() error
+}
+
+// FS is a file system: OS, or any vfs.FS from Pebble. The type parameters stand for vfs.File and
+// vfs.DiskWriteCategory, so that a program can use this package without linking Pebble.
+type FS[H Handle, Category ~string] interface {
+	Create(path string, category Category) (H, error)
+	OpenDir(path string) (H, error)
+	Rename(from, to string) error
+	Remove(path string) error
+}
+
+// File is the new content of a file. The caller writes to it, and then calls Commit or Discard.
+type File struct {
+	Handle
+	path string
+	temp string // "" if Handle is the destination itself, such as a pipe
+	fs   interface {
+		Rename(from, to string) error
+		Remove(path string) error
+	}
+	syncDir func(path string) error
+	ended   bool // Commit or Discard has been called
+}
+
+// Create begins to replace or create the file at path. There must be no other writer for that path.
+func Create[H Handle, C ~string](fs FS[H, C], path string) (*File, error) {
 	temp := path + TempSuffix
-	err := writeSynced(fs, temp, data)
-	if err == nil {
-		err = fs.Rename(temp, path)
-	}
+	handle, err := fs.Create(temp, "unspecified")
 	if err != nil {
-		_ = fs.Remove(temp) // frees the space if the disk is full
-		return err
+		return nil, err
 	}
-	return SyncDir(fs, filepath.Dir(path))
+	syncDir := func(dir string) error { return SyncDir(fs, dir) }
+	return &File{Handle: handle, path: path, temp: temp, fs: fs, syncDir: syncDir}, nil
 }
 
-func writeSynced(fs vfs.FS, path string, data []byte) error {
-	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+// Write replaces or creates the file at path, as Create and Commit do.
+func Write[H Handle, C ~string](fs FS[H, C], path string, data []byte) error {
+	f, err := Create(fs, path)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(bytes.Clone(data)) // a vfs.File may overwrite its input
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
+	return f.commitWith(bytes.Clone(data)) // a vfs.File may overwrite its input
 }
 
-// MakeDir durably creates a directory and any missing parents by syncing the parent of each new
-// directory. Without that sync, a power failure could lose the directory, along with all the synced
-// files in it. MakeDir returns an error if CheckLocal rejects the path.
-func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
-	if err := CheckLocal(path); err != nil {
-		return err
+func (f *File) commitWith(data []byte) error {
+	if _, err := f.Write(data); err != nil {
+		return errors.Join(err, f.Discard())
 	}
-	parent := filepath.Dir(filepath.Clean(path))
-	_, err := fs.Stat(path)
-	if err == nil {
-		// The path exists, but an earlier call may have crashed before syncing. Ignore sync errors,
-		// because the parent of a mount point may reject a sync.
-		_ = SyncDir(fs, parent)
-		return fs.MkdirAll(path, mode) // fails if the path is not a directory
-	}
-	if !errors.Is(err, os.ErrNotExist) || parent == path {
-		return err
-	}
-	if err := MakeDir(fs, parent, mode); err != nil {
-		return err
-	}
-	if err := fs.MkdirAll(path, mode); err != nil {
-		return err
-	}
-	return SyncDir(fs, parent)
+	return f.Commit()
 }
 
-// SyncDir makes a directory's entries durable: which files it contains, and their names.
-func SyncDir(fs vfs.FS, path string) error {
-	dir, err := fs.OpenDir(path)
+// Commit puts the new content in place. If it returns nil, that content is durable. After an error,
+// the path holds either the old or the new content.
+func (f *File) Commit() error {
+	f.ended = true
+	if f.temp == "" {
+		return f.Close()
+	}
+	err := errors.Join(f.Sync(), f.Close())
+	if err == nil {
+		err = f.fs.Rename(f.temp, f.path)
+	}
 	if err != nil {
-		return err
+		return errors.Join(err, f.fs.Remove(f.temp))
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return f.syncDir(filepath.Dir(f.path))
 }
+
+// Discard drops the new content. It does nothing after Commit, so it can be deferred.
+func (f *File) Discard() error {
+	if f.ended {
+		return nil
+	}
+	f.ended = true
+	if f.temp == "" {
+		return f.Close()
+	}
+	return errors.Join(f.Close(), f.fs.Remove(f.temp))
+}
+
+// OS is the real file system. Only their owner can read the files that it creates. vfs.Default
+// leaves that to the umask, which has no effect in a directory with a default ACL.
+var OS FS[*os.File, string] = osFS{}
+
+type osFS struct{}
+
+func (osFS) Create(path string, _ string) (*os.File, error) {
+	_ = os.Remove(path) // if a file remains, OpenFile reports it
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+}
+
+func (osFS) OpenDir(path string) (*os.File, error) { return os.Open(path) }
+func (osFS) Rename(from, to string) error          { return os.Rename(from, to) }
+func (osFS) Remove(path string) error              { return os.Remove(path) }

@@ -1,19 +1,61 @@
-// User-specified directories: which ones are local, which are empty, and what to do about errors.
+// Directories: how to create one durably, which ones are local or empty, and advice on errors.
 
 package atomicfile
 
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"tinykv/internal/sys/tilde"
 )
+
+// dirFS is the part of vfs.FS that MakeDir uses. Info stands for vfs.FileInfo.
+type dirFS[H Handle, Info any] interface {
+	OpenDir(path string) (H, error)
+	Stat(path string) (Info, error)
+	MkdirAll(path string, mode os.FileMode) error
+}
+
+// MakeDir durably creates a directory and any missing parents by syncing the parent of each new
+// directory. Without that sync, a power failure could lose the directory, along with all the synced
+// files in it. MakeDir returns an error if CheckLocal rejects the path.
+func MakeDir[H Handle, Info any](fs dirFS[H, Info], path string, mode os.FileMode) error {
+	if err := CheckLocal(path); err != nil {
+		return err
+	}
+	parent := filepath.Dir(filepath.Clean(path))
+	_, err := fs.Stat(path)
+	if err == nil {
+		// The path exists, but an earlier call may have crashed before syncing. Ignore sync errors,
+		// because the parent of a mount point may reject a sync.
+		_ = SyncDir(fs, parent)
+		return fs.MkdirAll(path, mode) // fails if the path is not a directory
+	}
+	if !errors.Is(err, os.ErrNotExist) || parent == path {
+		return err
+	}
+	if err := MakeDir(fs, parent, mode); err != nil {
+		return err
+	}
+	if err := fs.MkdirAll(path, mode); err != nil {
+		return err
+	}
+	return SyncDir(fs, parent)
+}
+
+// SyncDir makes a directory's entries durable: which files it contains, and their names.
+func SyncDir[H Handle](fs interface{ OpenDir(string) (H, error) }, path string) error {
+	dir, err := fs.OpenDir(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
 
 // volumeEntries lists what file systems, file servers and desktops put in a new volume or
 // directory.
@@ -24,7 +66,9 @@ var volumeEntries = []string{
 
 // List returns the names in a directory, except those in volumeEntries, such as lost+found, so that
 // a new volume counts as empty.
-func List(fs vfs.FS, path string) ([]string, error) {
+func List(fs interface {
+	List(string) ([]string, error)
+}, path string) ([]string, error) {
 	names, err := fs.List(path)
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(volumeEntries, name) }), err
 }

@@ -7,12 +7,14 @@ package main
 import (
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/sys/launcher"
 )
 
@@ -49,6 +51,26 @@ func TestDataAndBackupsArePrivateInAnExistingDirectory(t *testing.T) {
 	store.Kill()
 
 	for _, dir := range []string{data, backup} {
+		assertPrivate(t, dir, func(fs.DirEntry) bool { return true })
+	}
+}
+
+// In a directory with a default ACL, the umask has no effect.
+func TestDataBackupsAndExportsArePrivateUnderADefaultACL(t *testing.T) {
+	data, backup, exports := openDirectory(t), openDirectory(t), openDirectory(t)
+	if err := exec.Command("setfacl", "-d", "-m", "o::rx", data, backup, exports).Run(); err != nil {
+		prerequisite.Missing(t, "needs setfacl and a file system with ACLs: install the acl package")
+	}
+	_, scheduler := serveStandalone(t, program, data, "pebble")
+	require.NoError(t, connect(t, scheduler).Put(step(t), []byte("secret"), []byte("1")))
+	require.Zero(t, awaitExit(t, run(t, program, "backup", backup, "--scheduler", scheduler)))
+	export := run(t, program, "shell", "--scheduler", scheduler, "export", "--file", filepath.Join(exports, "all"))
+	require.Zero(t, awaitExit(t, export))
+
+	info, err := os.Stat(data)
+	require.NoError(t, err)
+	assert.Equal(t, fs.FileMode(0o700), info.Mode().Perm())
+	for _, dir := range []string{backup, exports} {
 		assertPrivate(t, dir, func(fs.DirEntry) bool { return true })
 	}
 }

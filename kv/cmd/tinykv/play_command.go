@@ -250,7 +250,7 @@ var serverLog = regexp.MustCompile(`^(store\d+|scheduler)\.log$`)
 
 // clearLogs creates a log directory, or removes an earlier run's logs from it.
 func clearLogs(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	files, err := os.ReadDir(dir)

@@ -102,6 +102,20 @@ func TestNegativeAnswerHasAStatusOfItsOwn(t *testing.T) {
 	assert.Equal(t, 1, s.shell("", "get").status)
 }
 
+func TestOtherNamesForStandardOutputGetOnlyTheData(t *testing.T) {
+	s := newScripter(t)
+	require.NoError(t, s.raw.Put(step(t), []byte("a"), []byte("1")))
+	got := s.sh(`tinykv shell export --file /dev/stdout > out
+		tinykv shell export --file /dev/fd/1 >> out
+		tinykv shell get a --file /dev/stdout | cat out -`)
+	assert.Equal(t, outcome{out: strings.Repeat(`{"key":"a","value":"1"}`+"\n", 2) + "1"}, got)
+}
+
+func TestScriptDoesNotReadItsOwnLinesAsAValue(t *testing.T) {
+	got := newScripter(t).shell("put a --file /dev/stdin\n")
+	assert.Contains(t, got.err, "standard input holds the commands")
+}
+
 func TestTimeoutOfZeroIsRefused(t *testing.T) {
 	assertRefused(t, "use a positive duration", "shell", "--timeout", "0", "help")
 }

@@ -6,6 +6,6 @@ package main
 
 import "syscall"
 
-// A directory that the user has made for data or a backup is usually open to all users, and
-// libraries create most of the files in it. The umask covers them all.
+// Libraries create most of a server's files, with modes that rely on the umask. A default ACL
+// overrides it, so our own code also gives private modes to whatever holds data.
 func init() { syscall.Umask(syscall.Umask(0o077) | 0o077) }

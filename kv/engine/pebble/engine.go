@@ -42,7 +42,7 @@ var _ engine.Engine = (*Engine)(nil)
 // dir.
 func Open(dir string, opts Options) (*Engine, error) {
 	opts = opts.withDefaults(dir)
-	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
+	if err := opts.FS.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
 	lock, err := pebble.LockDirectory(dir, opts.FS)

@@ -175,6 +175,7 @@ func (d *Dir) Snapshots() string { return d.file(snapshotsName) }
 // Restrict takes away other users' access to the directories that hold data, if they exist. It uses
 // the real file system.
 func (d *Dir) Restrict() (err error) {
+	_ = os.Chmod(d.path, 0o700) // a mount point may have another owner
 	for _, path := range []string{d.Engine(), d.Raft(), d.Snapshots(), d.Scheduler()} {
 		if chmodErr := os.Chmod(path, 0o700); !errors.Is(chmodErr, fs.ErrNotExist) {
 			err = errors.Join(err, chmodErr)

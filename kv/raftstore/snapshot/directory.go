@@ -3,12 +3,8 @@
 //	name.tmp   a file being written
 //	name       a committed file
 //
-// Commit makes a file durable in this order:
-//
-//	write name.tmp ─► fsync name.tmp ─► rename to name ─► fsync the directory ─► Commit returns
-//
-// A crash before the rename leaves name.tmp, which the next OpenDirectory removes. A crash after
-// the rename leaves either name, with its full contents, or name.tmp.
+// Package atomicfile makes a file durable when it is committed. A crash before that leaves
+// name.tmp, which the next OpenDirectory removes.
 
 // Pebble's file systems don't compile for the browser, where the course's scenes run a store.
 //go:build !js
@@ -30,9 +26,6 @@ import (
 
 	"tinykv/internal/sys/atomicfile"
 )
-
-// tempSuffix marks uncommitted files.
-const tempSuffix = ".tmp"
 
 // flushBytes is how much may be written to a file before it is synced. Syncing a large snapshot
 // only once, at the end, would delay raft log syncs.
@@ -60,7 +53,7 @@ func OpenDirectory(files vfs.FS, path string) (*Directory, error) {
 
 // prepare creates the directory durably and removes temporary files.
 func (d *Directory) prepare() error {
-	if err := d.files.MkdirAll(d.path, 0o755); err != nil {
+	if err := d.files.MkdirAll(d.path, 0o700); err != nil {
 		return err
 	}
 	if err := atomicfile.SyncDir(d.files, filepath.Dir(d.path)); err != nil {
@@ -71,7 +64,7 @@ func (d *Directory) prepare() error {
 		return err
 	}
 	for _, name := range names {
-		if !strings.HasSuffix(name, tempSuffix) {
+		if !strings.HasSuffix(name, atomicfile.TempSuffix) {
 			continue
 		}
 		if err := d.files.Remove(filepath.Join(d.path, name)); err != nil {
@@ -104,7 +97,7 @@ func (d *Directory) create(name string) (*fileWriter, error) {
 	if exists || d.writers[name] {
 		return nil, fmt.Errorf("%s: %w", d.file(name), fs.ErrExist)
 	}
-	f, err := d.files.Create(d.file(name)+tempSuffix, vfs.WriteCategoryUnspecified)
+	f, err := atomicfile.Create(d.files, d.file(name))
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +149,7 @@ func (d *Directory) release(name string) {
 type fileWriter struct {
 	dir      *Directory
 	name     string
-	file     vfs.File
+	file     *atomicfile.File
 	unsynced int // bytes since the last sync
 }
 
@@ -174,29 +167,15 @@ func (f *fileWriter) Write(p []byte) (int, error) {
 // Commit implements Writer.
 func (f *fileWriter) Commit() error {
 	defer f.dir.release(f.name)
-	final := f.dir.file(f.name)
-	err := f.file.Sync()
-	err = errors.Join(err, f.file.Close())
-	if err != nil {
-		return f.failed(err, final+tempSuffix)
-	}
-	if err := f.dir.files.Rename(final+tempSuffix, final); err != nil {
-		return f.failed(err, final+tempSuffix)
-	}
-	if err := atomicfile.SyncDir(f.dir.files, f.dir.path); err != nil {
-		return f.failed(err, final)
+	if err := f.file.Commit(); err != nil {
+		// The file may already have its name, without being durable.
+		return fmt.Errorf("write a snapshot file: %w", errors.Join(err, f.dir.Remove(f.name)))
 	}
 	return nil
-}
-
-// failed removes the file at path, which can't be completed because of err. It returns the error
-// that Commit reports.
-func (f *fileWriter) failed(err error, path string) error {
-	return fmt.Errorf("write a snapshot file: %w", errors.Join(err, f.dir.files.Remove(path)))
 }
 
 // Discard implements Writer.
 func (f *fileWriter) Discard() error {
 	defer f.dir.release(f.name)
-	return errors.Join(f.file.Close(), f.dir.files.Remove(f.dir.file(f.name)+tempSuffix))
+	return f.file.Discard()
 }

@@ -346,17 +346,16 @@ func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOp
 	if err := j.checkLock(); err != nil {
 		return f, false, err
 	}
-	path := filepath.Join(j.Dir, f.Name)
-	out, err := os.Create(path + atomicfile.TempSuffix)
+	out, err := atomicfile.Create(atomicfile.OS, filepath.Join(j.Dir, f.Name))
 	if err != nil {
 		return f, false, err
 	}
+	defer out.Close()
 	defer func() {
 		if j.checkLock() == nil { // otherwise the name may belong to another backup
-			_ = os.Remove(out.Name()) // the file is gone if it has been renamed
+			_ = out.Discard()
 		}
 	}()
-	defer out.Close()
 
 	w := backupfile.NewWriter(out)
 	var size uint64
@@ -388,8 +387,9 @@ func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOp
 	if f.Pairs == 0 {
 		return f, false, nil // the deferred call removes the empty file
 	}
-	if err := errors.Join(out.Sync(), out.Close(), j.checkLock()); err != nil {
+	// A sync may take long, so it comes before the last check.
+	if err := errors.Join(out.Sync(), j.checkLock()); err != nil {
 		return f, false, err
 	}
-	return f, more, os.Rename(out.Name(), path)
+	return f, more, out.Commit()
 }

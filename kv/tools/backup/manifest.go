@@ -14,8 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"tinykv/internal/sys/atomicfile"
 	backupfile "tinykv/kv/backup"
 )
@@ -63,7 +61,7 @@ func (m *Manifest) save(dir string) error {
 		return err
 	}
 	sealed := fmt.Appendf(nil, "{\"sha256\": \"%x\", \"backup\": %s}\n", sha256.Sum256(text), text)
-	return atomicfile.Write(vfs.Default, filepath.Join(dir, manifestName), sealed)
+	return atomicfile.Write(atomicfile.OS, filepath.Join(dir, manifestName), sealed)
 }
 
 // loadManifest reads the manifest. Errors: fs.ErrNotExist, backupfile.ErrDamaged, or an I/O error.

@@ -257,7 +257,7 @@ func runGet(ctx context.Context, s *Shell, in input) (result, error) {
 		_, err := w.Write(got)
 		return err
 	})
-	if in.flags["file"] == standardStream {
+	if s.isOutput(in.flags["file"]) {
 		return nil, err
 	}
 	return okResult{true}, err

@@ -42,7 +42,7 @@ func runExport(ctx context.Context, s *Shell, in input) (result, error) {
 		path = in.flags["file"]
 	}
 	progress := s.newProgress("exported")
-	if path == standardStream && s.opts.Terminal {
+	if s.isOutput(path) && s.opts.Terminal {
 		progress.out = io.Discard // the pairs themselves show the progress
 	}
 	err = s.create(path, func(w io.Writer) error { return s.export(ctx, opts, w, progress) })
@@ -50,7 +50,7 @@ func runExport(ctx context.Context, s *Shell, in input) (result, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the export is incomplete: %w", err)
-	case path == standardStream: // the output must hold nothing but pairs
+	case s.isOutput(path): // the output must hold nothing but pairs
 		fmt.Fprintln(progress.out, progress.result().text())
 		return nil, nil
 	}

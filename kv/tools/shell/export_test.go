@@ -211,10 +211,14 @@ func TestFailedExportKeepsTheEarlierFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	m := withPairs(1)
 	require.Equal(t, "exported 1 raw pair\n", runLines(t, m, "export --file pairs"))
+	require.NoError(t, os.Symlink("pairs", "latest"))
+	require.NoError(t, os.Symlink("missing", "dangling"))
 	m.failed = errors.New("no leader")
-	assert.Contains(t, runLines(t, m, "export --file pairs"), "the export is incomplete")
+	for _, path := range []string{"pairs", "latest", "dangling"} {
+		assert.Contains(t, runLines(t, m, "export --file "+path), "the export is incomplete")
+	}
 	files, _ := filepath.Glob("*")
-	assert.Equal(t, []string{"pairs"}, files)
+	assert.Equal(t, []string{"dangling", "latest", "pairs"}, files)
 	text, err := os.ReadFile("pairs")
 	require.NoError(t, err)
 	assert.Contains(t, string(text), "k00000")

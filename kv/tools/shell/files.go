@@ -7,15 +7,13 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"iter"
 	"os"
-	"path/filepath"
 
+	"tinykv/internal/sys/atomicfile"
 	"tinykv/internal/sys/tilde"
 )
 
@@ -38,7 +36,7 @@ func (s *Shell) open(ctx context.Context, path string) (io.ReadCloser, error) {
 	if err := s.checkPath(path); err != nil {
 		return nil, err
 	}
-	if path != standardStream {
+	if !s.isStream(path, s.opts.In) {
 		return interruptible(ctx, func(w io.Writer) error { return copyFile(w, path) }), nil
 	}
 	if !s.onCommandLine {
@@ -82,44 +80,34 @@ func interruptibleReader(ctx context.Context, r io.Reader) io.ReadCloser {
 // once write has succeeded, so a failed export can't destroy an earlier one or pass for a whole
 // one.
 func (s *Shell) create(path string, write func(io.Writer) error) error {
-	if path == standardStream {
+	if s.isOutput(path) {
 		return write(s.opts.Out)
 	}
 	if err := s.checkPath(path); err != nil {
 		return err
 	}
-	mode := fs.FileMode(0o666)
-	if old, err := os.Lstat(path); err == nil {
-		if !old.Mode().IsRegular() { // a device, a pipe or a link must stay what it is
-			return writeFile(path, os.O_TRUNC, mode, write)
-		}
-		mode = old.Mode().Perm()
-	}
-	temporary := filepath.Join(filepath.Dir(path), ".tinykv-"+rand.Text())
-	err := writeFile(temporary, os.O_EXCL, mode, write)
-	if err == nil {
-		err = os.Rename(temporary, path)
-	}
-	if err != nil {
-		_ = os.Remove(temporary) // it may not exist
-	}
-	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Path == temporary {
-		failed.Path = path // the user has never heard of the temporary file
-	}
-	return err
-}
-
-// writeFile opens a file with an extra flag for os.OpenFile, and passes it to write.
-func writeFile(path string, flag int, mode fs.FileMode, write func(io.Writer) error) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|flag, mode)
+	file, err := atomicfile.Replace(path, 0o600)
 	if err != nil {
 		return err
 	}
-	err = write(f)
-	if info, statErr := f.Stat(); err == nil && statErr == nil && info.Mode().IsRegular() {
-		err = f.Sync()
+	if err := write(file); err != nil {
+		return errors.Join(err, file.Discard())
 	}
-	return errors.Join(err, f.Close())
+	return file.Commit()
+}
+
+// isOutput reports whether path means the shell's own output, which must then hold only the data.
+func (s *Shell) isOutput(path string) bool { return s.isStream(path, s.opts.Out) }
+
+// isStream reports whether path is "-", or another name for stream, such as /dev/stdout.
+func (s *Shell) isStream(path string, stream any) bool {
+	file, isFile := stream.(*os.File)
+	if path == standardStream || !isFile || !s.opts.Files {
+		return path == standardStream
+	}
+	named, namedErr := os.Stat(path)
+	opened, openedErr := file.Stat()
+	return namedErr == nil && openedErr == nil && os.SameFile(named, opened)
 }
 
 // MaxLineBytes limits the length of a line. It leaves room for the largest value with every byte

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tinykv/internal/sys/atomicfile"
 	"tinykv/labs/internal/report"
 )
 
@@ -32,13 +33,9 @@ func (c *class) writeTable() error {
 	w := csv.NewWriter(text)
 	w.UseCRLF = true
 	file := filepath.Join(c.Out, TableFile)
-	temporary := filepath.Join(c.Out, "."+TableFile)
 	err := errors.Join(w.WriteAll(rows), os.MkdirAll(c.Out, 0o755))
 	if err == nil {
-		err = os.WriteFile(temporary, text.Bytes(), 0o644)
-	}
-	if err == nil {
-		err = os.Rename(temporary, file)
+		err = atomicfile.WriteFile(file, text.Bytes(), 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", file, err)

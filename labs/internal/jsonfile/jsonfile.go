@@ -1,9 +1,9 @@
 // Package jsonfile stores small values in JSON files: test results, the hints shown so far, and the
 // workspace record.
 //
-// A write goes to a temporary file that then replaces the old one, so a reader never sees a partial
-// file. Files are not synced. Several commands may run concurrently in one workspace, so a command
-// does the whole of a read-modify-write inside Locked.
+// A write replaces the file atomically, so a reader never sees a partial file. Several commands may
+// run concurrently in one workspace, so a command does the whole of a read-modify-write inside
+// Locked.
 //
 // Example:
 //
@@ -26,6 +26,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"tinykv/internal/sys/atomicfile"
 	"tinykv/internal/sys/filelock"
 )
 
@@ -56,11 +57,7 @@ func Write[T any](path string, value T) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	temporary := path + ".new"
-	if err := os.WriteFile(temporary, append(data, '\n'), 0o644); err != nil {
-		return err
-	}
-	return os.Rename(temporary, path)
+	return atomicfile.WriteFile(path, append(data, '\n'), 0o644)
 }
 
 // Locked calls change while excluding all other Locked calls for the same path, in any process. It

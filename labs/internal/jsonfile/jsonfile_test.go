@@ -46,9 +46,7 @@ func TestFailedWriteKeepsTheOldFile(t *testing.T) {
 	require.True(t, found)
 	assert.Error(t, err)
 
-	// Write fails because a directory has the same name as its temporary file.
-	require.NoError(t, os.Mkdir(path+".new", 0o755))
-	assert.Error(t, jsonfile.Write(path, got), "no error from a write that could not be")
+	assert.Error(t, jsonfile.Write(path, func() {}), "JSON can't hold a function")
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	assert.Equal(t, torn, string(text))

@@ -46,7 +46,7 @@ type foundEntry struct {
 // recover builds the index from the segments on disk and opens a segment for new writes.
 func (l *Log) recover() error {
 	f := &l.files
-	if err := f.fs.MkdirAll(f.dir, 0o755); err != nil {
+	if err := f.fs.MkdirAll(f.dir, 0o700); err != nil {
 		return err
 	}
 	segments, err := f.list()
