@@ -142,7 +142,7 @@ stress/rot: ## flip bits in each kind of file of a stopped or killed server | FL
 	go test -count=1 -timeout 6h -v -run '^TestBitRot' ./kv/cmd/tinykv -flips $(or $(FLIPS),20) $(seed)
 
 stress/failover: ## kill -9 the leader of three schedulers under load | KILLS=50
-	go test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./kv/cmd/tinykv -leader-kills $(or $(KILLS),50)
+	go test -count=1 -timeout 60m -v -run '^Test(NextLeader|SchedulerAcceptsWrites)' -bench Timestamps ./kv/cmd/tinykv -leader-kills $(or $(KILLS),50)
 
 stress/chaos: ## kill real stores, some at fail points; check histories | ROUNDS=200 SEED=1
 	go test -count=1 -timeout 90m -v -run '^TestChaos' ./kv/cmd/tinykv -rounds $(or $(ROUNDS),200) $(seed)

@@ -44,6 +44,7 @@ var directions = map[string][]string{
 	"internal/sys/growth":      {},
 	"internal/sys/launcher":    {},
 	"internal/sys/listener":    {},
+	"internal/sys/loglimit":    {},
 	"internal/sys/memlimit":    {},
 	"internal/sys/tilde":       {},
 	"internal/sys/virtualtime": {},
@@ -185,7 +186,7 @@ var directions = map[string][]string{
 	},
 	"kv/tools/play": {
 		"kv/node/statusapi", "internal/sys/launcher", "kv/tools/admin", "internal/sys/listener", "scheduler/balance",
-		"scheduler/client", "scheduler/node", "scheduler/server", "internal/sys/delay",
+		"scheduler/client", "scheduler/node", "scheduler/server", "internal/sys/delay", "internal/sys/loglimit",
 	},
 	"kv/tools/tidb": {"internal/screen", "internal/sys/launcher"},
 	"kv/tools/play/page": {
@@ -197,6 +198,7 @@ var directions = map[string][]string{
 		"kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/security",
 		"kv/tools/shell", "raft", "internal/sys/atomicfile", "internal/sys/memlimit", "scheduler/node",
 		"scheduler/server", "internal/screen/...", "kv/node/tuning", "internal/sys/tilde", "scheduler/client",
+		"internal/sys/loglimit",
 	},
 
 	"scheduler/tso":                 {},
@@ -215,7 +217,10 @@ var directions = map[string][]string{
 	"scheduler/node": {
 		"scheduler/balance", "scheduler/cluster", "scheduler/httpapi", "scheduler/server", "internal/sys/atomicfile",
 		"internal/sys/clock", "internal/sys/dial", "internal/sys/filelock", "internal/sys/listener", "kv/security",
+		"scheduler/node/etcdcheck",
 	},
+	"scheduler/node/etcdcheck": {"internal/sys/atomicfile"},
+
 	"scheduler/client": {"internal/sys/dial", "scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
 
 	"labs/...": {

@@ -11,25 +11,6 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/datadir"
 )
 
-// verifiedDir returns the directory of a stopped scheduler whose checksum covers the cluster's
-// records.
-func verifiedDir(t *testing.T) string {
-	cfg := config(t, t.TempDir())
-	n := start(t, cfg)
-	awaitChecksum(t, n, &cfg)
-	require.NoError(t, n.Close(step(t)))
-	return cfg.DataDir
-}
-
-// awaitChecksum waits until the checksum covers all changes so far.
-func awaitChecksum(t *testing.T, n *Node, cfg *Config) {
-	revision := n.etcd.Server.KV().Rev()
-	require.Eventually(t, func() bool {
-		c, err := loadChecksum(cfg)
-		return err == nil && c.revision >= revision
-	}, time.Minute, 10*time.Millisecond)
-}
-
 // editDatabase replaces text in etcd's database.
 func editDatabase(t *testing.T, dir, old, replacement string) {
 	path := datadir.ToBackendFileName(dir)
@@ -41,7 +22,7 @@ func editDatabase(t *testing.T, dir, old, replacement string) {
 
 func TestFlippedBitInARecordIsRefused(t *testing.T) {
 	for _, edit := range [][2]string{{`{"Bound":`, `{"Bounf":`}, {"record/timestamp", "record/timestamq"}} {
-		dir := verifiedDir(t)
+		dir := usedDir(t)
 		editDatabase(t, dir, edit[0], edit[1])
 		_, err := Start(step(t), config(t, dir))
 		assert.ErrorContains(t, err, "differs from its checksum", edit[1])
@@ -50,7 +31,7 @@ func TestFlippedBitInARecordIsRefused(t *testing.T) {
 
 // etcd takes its new entries for ones that it has applied, so it never becomes ready.
 func TestFlippedBitInTheAppliedIndexIsRefused(t *testing.T) {
-	dir := verifiedDir(t)
+	dir := usedDir(t)
 	editDatabase(t, dir, "consistent_index\x00", "consistent_index\x01")
 	defer func(usual time.Duration) { startTimeout = usual }(startTimeout)
 	startTimeout = 2 * time.Second
@@ -72,32 +53,29 @@ func TestCompactionKeepsTheChecksumValid(t *testing.T) {
 	assert.Equal(t, id, start(t, config(t, dir)).ClusterID())
 }
 
-func TestFlippedBitInTheChecksumIsIgnored(t *testing.T) {
-	cfg := config(t, verifiedDir(t))
-	record, err := os.ReadFile(checksumPath(&cfg))
+// A copy of a running scheduler's directory is what a kill -9 would leave behind.
+func TestChecksumCoversARecordAsSoonAsItIsSaved(t *testing.T) {
+	cfg := config(t, t.TempDir())
+	start(t, cfg)
+	_, err := connect(t, cfg).HoldSafePoint(step(t), "backup", 1111111, 3600)
 	require.NoError(t, err)
-	for i := range record {
-		flipped := bytes.Clone(record)
-		flipped[i] ^= 1
-		require.NoError(t, os.WriteFile(checksumPath(&cfg), flipped, 0o600))
-		assert.NoError(t, verifyDatabase(&cfg), "byte %d", i)
-	}
+	killed := t.TempDir()
+	require.NoError(t, os.CopyFS(killed, os.DirFS(cfg.DataDir)))
+
+	editDatabase(t, killed, `"At":1111111`, `"At":9111111`)
+	_, err = Start(step(t), config(t, killed))
+	assert.ErrorContains(t, err, "differs from its checksum")
 }
 
-func TestRunningDatabaseIsComparedWithItsChecksum(t *testing.T) {
-	cfg := config(t, t.TempDir())
-	n := start(t, cfg)
-	_, err := n.client.Put(step(t), "key", "value 1")
+// TiDB keeps its own safe point in etcd.
+func TestChecksumCoversTheLastWriteOfAnEtcdClientAfterAStop(t *testing.T) {
+	dir := t.TempDir()
+	n := start(t, config(t, dir))
+	_, err := n.client.Put(step(t), "safe point", "at 1111111")
 	require.NoError(t, err)
-	sums := startChecksummer(&cfg, n.etcd.Server, n.client)
-	require.Eventually(t, func() bool { return sums.latest.Load() != nil }, time.Minute, 10*time.Millisecond)
-	intact, err := sums.intact(step(t))
-	require.NoError(t, err)
-	require.True(t, intact)
+	require.NoError(t, n.Close(step(t)))
 
-	sums = &checksummer{client: n.client}
-	sums.latest.Store(&checksum{revision: n.etcd.Server.KV().Rev(), sum: 1})
-	intact, err = sums.intact(step(t))
-	require.NoError(t, err)
-	assert.False(t, intact)
+	editDatabase(t, dir, "at 1111111", "at 9111111")
+	_, err = Start(step(t), config(t, dir))
+	assert.ErrorContains(t, err, "differs from its checksum")
 }

@@ -132,22 +132,15 @@ func lockFile(dir, path string) (*filelock.Lock, error) {
 // checkDatabaseUnlocked returns an error if another process has etcd's database open. That is
 // possible if someone has deleted the LOCK file, and etcd would wait silently for that process.
 func checkDatabaseUnlocked(dir string) error {
-	exists, err := hasDatabase(dir)
-	if err != nil || !exists {
-		return err
+	path := datadir.ToBackendFileName(dir)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return unreadable(dir, err)
 	}
-	database, err := lockFile(dir, datadir.ToBackendFileName(dir))
+	database, err := lockFile(dir, path)
 	if err != nil {
 		return err
 	}
 	return database.Close()
-}
-
-// hasDatabase reports whether etcd has created its database in dir.
-func hasDatabase(dir string) (bool, error) {
-	_, err := os.Stat(datadir.ToBackendFileName(dir))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return false, unreadable(dir, err)
-	}
-	return err == nil, nil
 }

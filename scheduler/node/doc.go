@@ -18,21 +18,21 @@
 // group.go describes how a scheduler founds a group, joins one, or continues alone after losing the
 // others.
 //
-// The leading scheduler writes its id to the leader key in etcd, and that key is attached to a
-// lease. When the leader crashes, the lease expires, etcd deletes the key, and another member
-// writes its own id. etcd's Raft leader is independent of the scheduler leader and may be a
+// The leading scheduler writes its id to the leader key in etcd, and renews its lease with further
+// writes. When the writes stop, another member waits out the lease on its own clock and then writes
+// its own id (election.go). etcd's Raft leader is independent of the scheduler leader and may be a
 // different member.
 //
 // Invariants:
 //
-//  1. There is at most one leader: a member writes the key only if it has not changed since the
-//     member read it.
-//  2. Every write by the leader is a single etcd transaction, conditional on the leader key not
-//     having changed since this leader wrote it.
-//  3. A leader stops serving before its lease expires in etcd. It extends its lease only with a
-//     quorum of etcd members.
+//  1. A member claims the leadership only if no leader has renewed since the member began to wait.
+//  2. Every write by the leader, including a renewal, is a single etcd transaction, conditional on
+//     the leader key not having changed since this leader wrote it.
+//  3. A leader stops serving before its successor starts, as long as no clock runs 10% faster than
+//     another.
 //  4. Only one process uses a data directory.
 //  5. A member leads only after a majority has confirmed its history since it started.
+//     Package etcdcheck has this and the other checks for corruption.
 //
 // Example:
 //

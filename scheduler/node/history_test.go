@@ -1,13 +1,10 @@
 package node
 
 import (
-	"bytes"
 	"context"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +17,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
+
+	"tinykv/scheduler/node/etcdcheck"
 )
 
 // damagedGroup is a group with two healthy schedulers and a stopped one, which a test restarts with
@@ -37,7 +36,6 @@ func stopOneOfThree(t *testing.T) *damagedGroup {
 	g := &damagedGroup{t: t, healthy: nodes[:2], stopped: configs[2], beforeWrite: nodes[2].etcd.Server.AppliedIndex()}
 	put(t, nodes[2])
 	require.NoError(t, nodes[2].Close(step(t)))
-	g.stopped.Logger = slog.New(slog.DiscardHandler) // startEtcd has no default
 	return g
 }
 
@@ -146,7 +144,7 @@ func TestSchedulerThatMissedACompactionIsConfirmed(t *testing.T) {
 	m := g.restartEtcd()
 	retry(t, func() error {
 		err := m.confirmHistory(step(t))
-		assert.NotErrorIs(t, err, errOutvoted)
+		assert.NotErrorAs(t, err, new(*etcdcheck.CorruptError))
 		return err
 	})
 }
@@ -172,25 +170,11 @@ func TestCanceledReadIsNotBlamedOnTheDatabase(t *testing.T) {
 	}
 }
 
-func TestSingleSchedulerSavesToItsDatabaseAtOnce(t *testing.T) {
-	m := newTestMember(t)
-	m.ttlSeconds = aloneLeaseSeconds
-	l, err := m.Campaign(step(t))
-	require.NoError(t, err)
-	defer l.Resign(step(t))
-	for _, value := range []string{"first bound", "second bound", "third bound"} {
-		require.NoError(t, l.Save(records("ids", value)))
-		database, err := os.ReadFile(m.etcd.Cfg.BackendPath())
-		require.NoError(t, err)
-		assert.True(t, bytes.Contains(database, []byte(value)), value)
-	}
-}
-
 func TestStoppedEtcdRefusesToHashItsHistory(t *testing.T) {
 	n := start(t, config(t, t.TempDir()))
 	require.NoError(t, n.Close(step(t)))
 	res := httptest.NewRecorder()
 	req := httptest.NewRequest(http.MethodGet, etcdserver.PeerHashKVPath, strings.NewReader("{}"))
-	peerServer{n.etcd.Server}.HashKVHandler().ServeHTTP(res, req)
+	etcdcheck.PeerServer{EtcdServer: n.etcd.Server}.HashKVHandler().ServeHTTP(res, req)
 	assert.Equal(t, http.StatusServiceUnavailable, res.Code)
 }

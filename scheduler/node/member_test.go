@@ -1,12 +1,11 @@
-// Tests for member, which elects the scheduler's leader and keeps its records in etcd. Each test
-// runs a single-member etcd.
+// Tests for member and leadership, which keep the scheduler's records in etcd. Each test runs a
+// single-member etcd.
 
 package node
 
 import (
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -26,16 +25,10 @@ import (
 // newTestMember starts etcd and returns a member that uses it.
 func newTestMember(t *testing.T) *member {
 	t.Helper()
-	return newMemberWithElectionTimeout(t, aloneElectionMillis)
-}
-
-func newMemberWithElectionTimeout(t *testing.T, millis uint) *member {
-	t.Helper()
 	cfg := config(t, t.TempDir())
-	cfg.Logger = slog.New(slog.DiscardHandler)
 	c, err := startConfig(step(t), &cfg)
 	require.NoError(t, err)
-	c.ElectionMs = millis
+	c.UnsafeNoFsync = true // no test here stops the machine
 	e, err := launchEtcd(&cfg, c)
 	require.NoError(t, err)
 	t.Cleanup(e.stop)
@@ -127,14 +120,14 @@ func TestEndedLeadershipWritesNothing(t *testing.T) {
 	assert.Empty(t, got)
 }
 
-func TestLeadershipEndsWithItsLease(t *testing.T) {
+func TestLeaderWithoutItsKeyWritesNothing(t *testing.T) {
 	m := newTestMember(t)
 	l, err := m.Campaign(step(t))
 	require.NoError(t, err)
 	_, leader, err := m.Members(step(t))
 	require.NoError(t, err)
 	assert.Equal(t, m.name, memberID(leader.ID))
-	_, err = m.client.Revoke(step(t), l.(*leadership).lease)
+	_, err = m.client.Delete(step(t), leaderKey)
 	require.NoError(t, err)
 	assert.ErrorIs(t, l.Save(records("k", "v")), server.ErrNotLeader)
 	_, leader, err = m.Members(step(t))
@@ -153,11 +146,9 @@ func TestLeadershipLastsWhileItsLeaseIsRenewed(t *testing.T) {
 	assert.False(t, l.Valid())
 }
 
-// An etcd leader that has lost its quorum keeps renewing leases until it notices, which takes an
-// election timeout. By then, the other members may have replaced it.
 func TestLeaseIsNotExtendedWithoutAQuorum(t *testing.T) {
 	t.Parallel() // it mostly waits
-	m := newMemberWithElectionTimeout(t, leaseSeconds*1000)
+	m := newTestMember(t)
 	l, err := m.Campaign(step(t))
 	require.NoError(t, err)
 	_, err = m.client.MemberAdd(step(t), []string{"http://" + peerAddr(t)}) // a voter that never starts
@@ -167,7 +158,7 @@ func TestLeaseIsNotExtendedWithoutAQuorum(t *testing.T) {
 	case <-l.Done():
 	case <-step(t).Done():
 	}
-	assert.LessOrEqual(t, time.Duration(l.(*leadership).expires.Load()), quorumLost+m.ttl())
+	assert.LessOrEqual(t, time.Duration(l.(*leadership).expires.Load()), quorumLost+m.lease)
 }
 
 // Go's monotonic clock stops while the machine is asleep, so a member measures its lease with
@@ -183,30 +174,6 @@ func TestLeadershipEndsWhileTheMachineSleeps(t *testing.T) {
 	require.True(t, l.Valid())
 	slept.Store(int64(time.Hour))
 	assert.False(t, l.Valid())
-}
-
-// An etcd member that has slept too may still consider itself the leader and renew the lease,
-// although the other members have let it expire.
-func TestLeadershipDoesNotResumeAfterTheMachineSleeps(t *testing.T) {
-	m := newTestMember(t)
-
-	// The member reads its clock when it asks for the lease, and again before it waits for the
-	// first renewal. The machine sleeps during that wait.
-	var readings atomic.Int64
-	m.now = func() time.Duration {
-		if readings.Add(1) <= 2 {
-			return 0
-		}
-		return time.Hour
-	}
-	l, err := m.Campaign(step(t))
-	require.NoError(t, err)
-	defer l.Resign(step(t))
-	select {
-	case <-l.Done():
-	case <-step(t).Done():
-		t.Error("the lease was renewed")
-	}
 }
 
 func TestMemberThatHasNotStartedIsNamedByItsAddress(t *testing.T) {

@@ -5,7 +5,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -26,6 +25,7 @@ import (
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/httpapi"
+	"tinykv/scheduler/node/etcdcheck"
 	"tinykv/scheduler/server"
 )
 
@@ -113,6 +113,7 @@ type Node struct {
 	lock   *filelock.Lock // keeps other processes out of the data directory
 	etcd   *etcd
 	client *clientv3.Client // client for the embedded etcd
+	sums   *etcdcheck.Checksummer
 	server *server.Server
 	http   *http.Server
 
@@ -195,33 +196,6 @@ func (n *Node) openEtcd(ctx context.Context, cfg *Config) (err error) {
 	return nil
 }
 
-// guardDatabase maintains the checksum of etcd's database, and makes m compare the database with
-// that checksum and with the rest of the group. If the database is corrupt, the node fails.
-func (n *Node) guardDatabase(cfg *Config, m *member) {
-	sums := startChecksummer(cfg, n.etcd.Server, n.client)
-	m.verify = func(ctx context.Context) error {
-		intact, err := sums.intact(ctx)
-		if err == nil && !intact {
-			err = corruptDatabase(cfg, differsFromChecksum)
-			n.fail(err)
-		}
-		return err
-	}
-	if cfg.alone() {
-		return
-	}
-	m.confirm = func(ctx context.Context, revision int64) error {
-		err := n.etcd.compareHistory(ctx, cfg, revision)
-		if errors.Is(err, errOutvoted) {
-			err = corruptDatabase(cfg, err)
-			n.fail(err)
-		} else if errors.Is(err, errDiffers) {
-			n.fail(err) // as etcd's leader, this member could send a corrupt snapshot to the third one
-		}
-		return err
-	}
-}
-
 // fail sends err on the Err channel, unless err is nil or the channel still holds an earlier error.
 // It also ends Start's wait for a leader.
 func (n *Node) fail(err error) {
@@ -260,6 +234,7 @@ func (n *Node) Close(ctx context.Context) (err error) {
 		if n.server != nil {
 			n.server.Close(ctx)
 			_ = n.http.Close() // the error says that the listener is already closed
+			n.finishChecksum()
 		}
 		if n.client != nil {
 			_ = n.client.Close() // always returns an error, because its context is done

@@ -6,6 +6,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/url"
 	"slices"
@@ -50,6 +51,7 @@ func config(t *testing.T, dir string) Config {
 	return Config{
 		Listener:            lis,
 		DataDir:             dir,
+		Logger:              slog.New(slog.DiscardHandler), // only Start has a default
 		AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: lis.Addr().String()}},
 	}
 }

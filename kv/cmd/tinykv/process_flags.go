@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tinykv/internal/sys/loglimit"
 	"tinykv/kv/security"
 )
 
@@ -61,9 +62,9 @@ func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 	}
 	switch format {
 	case "text":
-		return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: lowest})), nil
+		return loglimit.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: lowest})), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: lowest})), nil
+		return loglimit.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: lowest})), nil
 	}
 	return nil, fmt.Errorf("--log-format %q: use text or json", format)
 }

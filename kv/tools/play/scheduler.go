@@ -16,6 +16,7 @@ import (
 
 	"tinykv/internal/sys/delay"
 	"tinykv/internal/sys/listener"
+	"tinykv/internal/sys/loglimit"
 	"tinykv/scheduler/node"
 	"tinykv/scheduler/server"
 )
@@ -48,7 +49,7 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	if err != nil {
 		return err
 	}
-	log := slog.New(slog.NewTextHandler(file, nil))
+	log := loglimit.New(slog.NewTextHandler(file, nil))
 	limit := listener.NewLimit(listener.MaxConnections(), log)
 	lis, err := listen(ctx, c.SchedulerAddr())
 	if err != nil {

@@ -6,13 +6,14 @@
 // would succeed only locally, and the next leader would repeat its ids and timestamps. So each
 // member compares its history after it starts, before it campaigns.
 
-package node
+package etcdcheck
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -31,16 +32,16 @@ const (
 	latestRevision = 0
 )
 
-var (
-	errOutvoted = errors.New("it differs from the other schedulers' databases")
-	errDiffers  = errors.New("one of the databases is corrupt")
-)
+// ErrDiffers means that two members have different histories, and no majority says which is right.
+var ErrDiffers = errors.New("one of the databases is corrupt")
 
-// compareHistory returns nil if a majority of the voters, including this member, has the same
-// history up to a revision. It returns errOutvoted if a majority has a different one, and
-// errDiffers if only a minority does and too few others respond.
-func (e *etcd) compareHistory(ctx context.Context, cfg *Config, revision int64) error {
-	others := otherVoters(e.Server)
+// CompareHistory returns nil if a majority of the voters, including this member, has the same
+// history up to a revision. others holds the peer URLs of the other voters. It returns a
+// *CorruptError if a majority has a different history, and ErrDiffers if only a minority does and
+// too few others respond.
+func CompareHistory(
+	ctx context.Context, etcd *etcdserver.EtcdServer, client *http.Client, others []*url.URL, revision int64,
+) error {
 	if len(others) == 0 {
 		return nil
 	}
@@ -52,8 +53,8 @@ func (e *etcd) compareHistory(ctx context.Context, cfg *Config, revision int64) 
 		err  error
 	}
 	answers := make(chan answer, len(others))
-	for _, addr := range others {
-		go func() { answers <- answer{addr, e.compareWith(ctx, cfg, addr, revision)} }()
+	for _, peer := range others {
+		go func() { answers <- answer{peer.Host, compareWith(ctx, etcd, client, peer.String(), revision)} }()
 	}
 
 	majority := (len(others)+1)/2 + 1
@@ -63,7 +64,7 @@ func (e *etcd) compareHistory(ctx context.Context, cfg *Config, revision int64) 
 		switch a := <-answers; {
 		case a.err == nil:
 			same++
-		case errors.Is(a.err, errDiffers):
+		case errors.Is(a.err, ErrDiffers):
 			different = append(different, a.addr)
 		default:
 			reasons = append(reasons, a.addr+": "+strings.TrimSpace(a.err.Error()))
@@ -72,33 +73,34 @@ func (e *etcd) compareHistory(ctx context.Context, cfg *Config, revision int64) 
 			return nil
 		}
 		if len(different) == majority {
-			return errOutvoted
+			return &CorruptError{"database", etcd.Cfg.DataDir, "it differs from the other schedulers' databases"}
 		}
 	}
 	if len(different) > 0 {
 		return fmt.Errorf("the database in %s differs from that of scheduler %s, so %w: keep both, and see "+
-			"doc/operations/troubleshooting.md", cfg.DataDir, slices.Min(different), errDiffers)
+			"doc/operations/troubleshooting.md", etcd.Cfg.DataDir, slices.Min(different), ErrDiffers)
 	}
 	slices.Sort(reasons)
 	return fmt.Errorf("cannot compare this scheduler's database with a majority (%s): start the other schedulers, "+
 		"or check the network", strings.Join(reasons, "; "))
 }
 
-// compareWith returns nil if the member at the peer address addr has this member's history up to a
-// revision, and errDiffers if it has a different one.
-func (e *etcd) compareWith(ctx context.Context, cfg *Config, addr string, revision int64) error {
-	client := &http.Client{Transport: cfg.TLS.Transport()}
-	cluster, url := e.Server.Cluster().ID(), cfg.peerURL(addr).String()
+// compareWith returns nil if the member at a peer URL has this member's history up to a revision,
+// and ErrDiffers if it has a different one.
+func compareWith(
+	ctx context.Context, etcd *etcdserver.EtcdServer, client *http.Client, peer string, revision int64,
+) error {
+	cluster := etcd.Cluster().ID()
 	for {
 		// If this member has repeated a write, the other may never reach the revision.
-		theirs, err := etcdserver.HashByRev(ctx, cluster, client, url, latestRevision)
+		theirs, err := etcdserver.HashByRev(ctx, cluster, client, peer, latestRevision)
 		if err == nil && theirs.HashRevision > revision {
-			theirs, err = etcdserver.HashByRev(ctx, cluster, client, url, revision)
+			theirs, err = etcdserver.HashByRev(ctx, cluster, client, peer, revision)
 		}
 		if err != nil {
 			return err
 		}
-		own, err := e.hashHistory(theirs.HashRevision)
+		own, err := hashHistory(etcd, theirs.HashRevision)
 		if err != nil {
 			return err
 		}
@@ -106,7 +108,7 @@ func (e *etcd) compareWith(ctx context.Context, cfg *Config, addr string, revisi
 		// A hash covers the revisions from the last compaction to the requested one.
 		if own.CompactRevision == theirs.CompactRevision {
 			if own.Hash != theirs.Hash {
-				return errDiffers
+				return ErrDiffers
 			}
 			if own.Revision == revision {
 				return nil
@@ -121,44 +123,23 @@ func (e *etcd) compareWith(ctx context.Context, cfg *Config, addr string, revisi
 }
 
 // hashHistory returns etcd's hash of this member's history up to a revision.
-func (e *etcd) hashHistory(revision int64) (hash mvcc.KeyValueHash, err error) {
-	if !whileOpen(e.Server, func() { hash, _, err = e.Server.KV().HashStorage().HashByRev(revision) }) {
-		return hash, errStopped
+func hashHistory(etcd *etcdserver.EtcdServer, revision int64) (hash mvcc.KeyValueHash, err error) {
+	if !WhileOpen(etcd, func() { hash, _, err = etcd.KV().HashStorage().HashByRev(revision) }) {
+		return hash, errStopping
 	}
 	return hash, err
 }
 
-// flushIfAlone commits the database if this member is the only voter. A restart then finds the
-// latest write in the database, so a wrong applied index can't make etcd skip it.
-func flushIfAlone(ctx context.Context, etcd *etcdserver.EtcdServer) error {
-	if len(otherVoters(etcd)) > 0 {
-		return nil
-	}
-	flushed := make(chan struct{})
-	etcd.GoAttach(func() {
-		etcd.KV().Commit()
-		close(flushed)
-	})
-	select {
-	case <-flushed:
-		return nil
-	case <-etcd.StopNotify():
-		return errStopped
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
+// PeerServer is etcd's server as the other members see it.
+type PeerServer struct{ *etcdserver.EtcdServer }
 
-// peerServer is etcd's server as the other members see it.
-type peerServer struct{ *etcdserver.EtcdServer }
-
-// HashKVHandler answers compareWith. etcd's own handler would panic while this member is stopping,
-// because the database closes before the peer port does.
-func (s peerServer) HashKVHandler() http.Handler {
+// HashKVHandler answers CompareHistory. etcd's own handler would panic while this member is
+// stopping, because the database closes before the peer port does.
+func (s PeerServer) HashKVHandler() http.Handler {
 	answer := s.EtcdServer.HashKVHandler()
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if !whileOpen(s.EtcdServer, func() { answer.ServeHTTP(w, req) }) {
-			http.Error(w, "this scheduler is stopping", http.StatusServiceUnavailable)
+		if !WhileOpen(s.EtcdServer, func() { answer.ServeHTTP(w, req) }) {
+			http.Error(w, errStopping.Error(), http.StatusServiceUnavailable)
 		}
 	})
 }

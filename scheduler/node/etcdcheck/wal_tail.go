@@ -10,7 +10,7 @@
 // cuts off that record and all later ones. But a torn write leaves a sector unwritten, so a bad
 // record that ends before the first such sector is corrupt.
 
-package node
+package etcdcheck
 
 import (
 	"bytes"
@@ -29,14 +29,16 @@ const (
 	sectorBytes  = 512
 	lengthsBytes = 8 // frames are also aligned to this size
 	recordFields = 3
+	// recordLengthMask selects the record's length. The top byte has the length of the padding.
+	recordLengthMask = 1<<56 - 1
 )
 
 // checkTail returns an error if the valid records in the last log file are followed by anything
 // other than a torn write.
-func checkTail(cfg *Config, path string) error {
+func checkTail(dir, path string) error {
 	file, err := os.Open(path)
 	if err != nil {
-		return unreadable(cfg.DataDir, err)
+		return err
 	}
 	defer file.Close()
 	content, err := io.ReadAll(file)
@@ -44,12 +46,11 @@ func checkTail(cfg *Config, path string) error {
 		_, err = file.Seek(0, io.SeekStart)
 	}
 	if err != nil {
-		return unreadable(cfg.DataDir, err)
+		return err
 	}
 	end := endOfValidRecords(file)
 	if end%lengthsBytes != 0 || !isTorn(content[end:firstUnwritten(content, end)]) {
-		return fmt.Errorf("the log in %s is corrupt (%s has a bad record at byte %d): %s",
-			cfg.DataDir, path, end, cfg.advice())
+		return &CorruptError{"log", dir, fmt.Sprintf("%s has a bad record at byte %d", path, end)}
 	}
 	return nil
 }
@@ -84,7 +85,6 @@ func isTorn(written []byte) bool {
 	if len(written) < lengthsBytes {
 		return true
 	}
-	const recordLengthMask = 1<<56 - 1
 	length := binary.LittleEndian.Uint64(written) & recordLengthMask
 	record := written[lengthsBytes:]
 	if length <= uint64(len(record)) {

@@ -1,6 +1,6 @@
 // Verifying etcd's database before etcd starts, so that a corrupt member never votes or serves.
 
-package node
+package etcdcheck
 
 import (
 	"fmt"
@@ -19,38 +19,31 @@ import (
 	"tinykv/internal/sys/atomicfile"
 )
 
-func corruptDatabase(cfg *Config, cause any) error {
-	return fmt.Errorf("the database in %s is corrupt (%v): %s", cfg.DataDir, cause, cfg.advice())
-}
-
-const differsFromChecksum = "it differs from its checksum"
-
-// verifyDatabase returns an error if the database doesn't have the pairs that its checksum
-// describes.
-func verifyDatabase(cfg *Config) error {
-	want, err := loadChecksum(cfg)
+// VerifyDatabase returns an error if the database doesn't have the pairs that its checksum
+// describes. If mayBeCopy is true, dir may be a copy of a running scheduler whose checksum was
+// copied last, so a checksum that is ahead of the database is removed instead.
+func VerifyDatabase(dir string, mayBeCopy bool) error {
+	want, err := loadChecksum(dir)
 	if err != nil || want == (checksum{}) {
 		return err
 	}
-	path := datadir.ToBackendFileName(cfg.DataDir)
+	path := datadir.ToBackendFileName(dir)
 	if _, err := os.Stat(path); err != nil {
-		return unreadable(cfg.DataDir, err)
+		return err
 	}
 	found, err := readHistory(path, want.revision)
 	switch {
 	case err != nil:
-		return corruptDatabase(cfg, err)
+		return &CorruptError{"database", dir, err.Error()}
 	case found.compacted > want.revision: // the checksum is too old to be of use
 		return nil
-	case found.latest < want.revision && cfg.Recover != nil:
-		// A recovery may start from a copy of a running scheduler, whose checksum was copied last.
-		// The checksum must not outlive the history that it describes.
-		if err := os.Remove(checksumPath(cfg)); err != nil {
-			return unwritable(cfg.DataDir, err)
+	case found.latest < want.revision && mayBeCopy:
+		if err := os.Remove(checksumPath(dir)); err != nil {
+			return err
 		}
-		return atomicfile.SyncDir(vfs.Default, datadir.ToMemberDir(cfg.DataDir))
+		return atomicfile.SyncDir(vfs.Default, datadir.ToMemberDir(dir))
 	case found.hashes.sum != want.sum:
-		return corruptDatabase(cfg, differsFromChecksum)
+		return &CorruptError{"database", dir, differsFromChecksum}
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package node
+package etcdcheck
 
 import (
 	"bytes"
@@ -54,7 +54,7 @@ func TestFlippedBitNeverPassesForTheEndOfTheLog(t *testing.T) {
 		content := preallocated(records)
 		content[bit/8] ^= 1 << (bit % 8)
 		require.NoError(t, os.WriteFile(path, content, 0o600))
-		if checkTail(&Config{}, path) == nil {
+		if checkTail("", path) == nil {
 			require.Equal(t, len(records), validBytes(t, path), "bit %d", bit)
 		}
 	}
@@ -67,7 +67,7 @@ func TestTornWriteIsNotCorruption(t *testing.T) {
 		clear(withoutOneSector[start : start+sectorBytes])
 		for _, content := range [][]byte{withoutOneSector, preallocated(records[:start]), records[:start+3]} {
 			require.NoError(t, os.WriteFile(path, content, 0o600))
-			assert.NoError(t, checkTail(&Config{}, path), "torn at byte %d", start)
+			assert.NoError(t, checkTail("", path), "torn at byte %d", start)
 		}
 	}
 }
