@@ -17,6 +17,9 @@ name = $(if $(filter command line,$(origin NAME)),$(NAME))
 # given passes a variable as a flag, but only if set on the command line, since ADDR or SEED may be in the environment.
 given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
 
+# with_commit makes tinykv --version name the commit too, unless git rejects the directory.
+with_commit = $(shell git rev-parse HEAD >/dev/null 2>&1 && echo -buildvcs=auto)
+
 .DEFAULT_GOAL := help
 .PHONY: help options play sql start book study test install dist redis mongo orders update soak replay hunt contribute FORCE
 
@@ -29,11 +32,11 @@ help:
 
 play: modules ## run three stores, with a shell and a fault-injection page | STORES=1 ENGINE=badger WITH=async-apply
 	@echo "building the server; this takes a few minutes the first time"
-	@go build -v -o bin/tinykv ./kv/cmd/tinykv
+	@go build $(with_commit) -v -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv play --prefer-addr 127.0.0.1:2379 $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
 
 sql: modules $(if $(TIDB),,bin/tidb-server) ## the same, with TiDB on top and a SQL prompt | TIDB=path FLAGS='--servers 2'
-	@go build -v -o bin/tinykv ./kv/cmd/tinykv
+	@go build $(with_commit) -v -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --prefer-addr 127.0.0.1:2379 $(FLAGS)
 
 bin/tidb-server bin/tidb-lightning bin/br: kv/tests/tidb/go.mod kv/tests/tidb/build.sh
@@ -58,11 +61,11 @@ test: modules ## run the database's short tests and the graded tests
 
 install: modules ## put tinykv in GOBIN; make dist builds archives instead
 	@echo "building the server; this takes a few minutes the first time"
-	@go install ./kv/cmd/tinykv
+	@go install $(with_commit) ./kv/cmd/tinykv
 	@echo "installed $$(go list -f '{{.Target}}' ./kv/cmd/tinykv)"
 
 dist: modules
-	@sh .ci/dist
+	@GOFLAGS='$(GOFLAGS) $(with_commit)' sh .ci/dist
 
 ## Applications
 
@@ -77,7 +80,7 @@ mongo: ## a MongoDB server on the make play cluster | SCHEDULER=host:2379 ADDR=1
 	@./bin/mongo $(call given,SCHEDULER,-scheduler) $(call given,ADDR,-addr)
 
 orders: modules ## an order system with and without transactions, under faults | SCHEDULER=host:2379
-	@go build -o bin/tinykv ./kv/cmd/tinykv
+	@go build $(with_commit) -o bin/tinykv ./kv/cmd/tinykv
 	@$(call download,examples)
 	@go build -C examples -o ../bin/orders ./orders
 	@./bin/orders $(call given,SCHEDULER,-scheduler)

@@ -197,8 +197,8 @@ stress/tidy: ## each go.mod and go.sum must be tidy | SHORT=1
 		go -C $$dir mod tidy -diff || { echo "run: go -C $$dir mod tidy" >&2; exit 1; }; \
 	done
 
-stress/release: ## publish and tag a copy; grade the last release's solutions
-	go test -count=1 -timeout 60m -v -run '^Test(Published|SolutionsOfTheLastRelease)' ./internal/repocheck
+stress/release: ## publish and tag a copy; grade earlier releases' solutions
+	go test -count=1 -timeout 60m -v -run '^Test(Published|SolutionsOfEarlierReleases)' ./internal/repocheck
 
 # NAME values for make bench.
 

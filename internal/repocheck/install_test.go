@@ -23,6 +23,7 @@ func TestPublishedProgramRunsWithoutTheClone(t *testing.T) {
 	origin := newClone(t)
 	outputOf(t, origin, `git init; git add --force .
 		git -c user.name=Ada -c user.email=ada@example.com commit -m "The tree"`)
+	version := newestRelease(t) + " (commit " + outputOf(t, origin, "git rev-parse HEAD")[:12]
 	dir := filepath.Dir(origin)
 	outputOf(t, dir, fmt.Sprintf(`git clone "file://$PWD/tinykv" clone
 		GOBIN="$PWD/installed" make -C clone install
@@ -39,5 +40,6 @@ func TestPublishedProgramRunsWithoutTheClone(t *testing.T) {
 	for _, program := range []string{"../installed/tinykv", "../dist/tinykv-*/tinykv"} {
 		output := outputOf(t, filepath.Join(dir, "empty"), `printf 'put a 1\nget a\n' | `+program+" play")
 		assert.Equal(t, "OK\n1\n", output, program)
+		assert.Contains(t, outputOf(t, filepath.Join(dir, "empty"), program+" --version"), version, program)
 	}
 }

@@ -1,5 +1,5 @@
-// Pre-release checks: run the release page's commands in a copy of the tree, and grade the last
-// release's solutions.
+// Pre-release checks: run the release page's commands in a copy of the tree, and grade the
+// earlier releases' solutions.
 //
 //	make stress NAME=release
 
@@ -63,19 +63,30 @@ func TestPublishedTreeWorks(t *testing.T) {
 	}
 }
 
-// firstRelease is the commit of the first release. Its workspaces must open in every later one.
-const firstRelease = "230b4958"
+// earlierReleases returns the commits that the changelog's headings name.
+func earlierReleases(t *testing.T) (commits []string) {
+	for _, heading := range findAll(t, `(?m)^## \d\S* \((\w+)\)`, readFile(t, "CHANGELOG.md")) {
+		commits = append(commits, heading[1])
+	}
+	return commits
+}
 
-// A class may update mid-term, so a solution written for the last release must keep its points
+func TestGraderHasTheStarterOfEachEarlierRelease(t *testing.T) {
+	t.Chdir(treeRoot)
+	for _, commit := range earlierReleases(t) {
+		assert.FileExists(t, "labs/instructor/releases/"+commit+".zip")
+	}
+}
+
+// A class may update mid-term, so a solution written for an earlier release must keep its points
 // after make update. That command also merges changes to the provided code into the student's
 // files.
-func TestSolutionsOfTheLastReleaseEarnAllPoints(t *testing.T) {
+func TestSolutionsOfEarlierReleasesEarnAllPoints(t *testing.T) {
 	prerequisite.Long(t, "make stress NAME=release")
 	t.Chdir(treeRoot)
 	labs := filepath.Join(t.TempDir(), "labs")
 	outputOf(t, ".", fmt.Sprintf("go build -o %q ./labs/cmd/labs", labs))
-	tags := strings.Fields(outputOf(t, ".", "git tag --list 'v[0-9]*' --merged HEAD --sort=-version:refname"))
-	for _, release := range append(tags[:min(len(tags), 1)], firstRelease) {
+	for _, release := range earlierReleases(t) {
 		t.Run(release, func(t *testing.T) { checkRelease(t, release, labs) })
 	}
 }

@@ -78,9 +78,9 @@ func newRootCommand() *cobra.Command {
 func oneLine(err error) string { return strings.ReplaceAll(strings.TrimSpace(err.Error()), "\n", "; ") }
 
 // release is the latest version in CHANGELOG.md.
-const release = "1.0.0"
+const release = "1.2.0"
 
-// version returns a string such as "1.0.0 (commit 0123456789ab, go1.26.0)".
+// version returns a string such as "1.2.0 (commit 0123456789ab, go1.26.0)".
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

@@ -16,7 +16,7 @@ import (
 
 // releases lists a zip file for each earlier release, oldest first. It holds the Go files, except
 // tests, of the packages that have exercises, as make start wrote them without options.
-var releases = []string{"labs/instructor/releases/230b4958.zip"}
+var releases = []string{"labs/instructor/releases/230b4958.zip", "labs/instructor/releases/c0a22a3f.zip"}
 
 // update merges the course's changes since a release into the files that a student has changed.
 // release is manifest.Release.
