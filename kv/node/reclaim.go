@@ -12,6 +12,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -180,6 +181,26 @@ func (d *deletions) overlaps(keys region.Range) (touched, large bool) {
 	return touched, large
 }
 
+// toCompact returns the ranges that are large enough to compact. It merges those that overlap,
+// because a client that trims a log deletes the same keys again and again.
+func (d *deletions) toCompact() (merged []deletedRange) {
+	slices.SortFunc(d.ranges, func(a, b deletedRange) int {
+		return cmp.Or(cmp.Compare(a.cf, b.cf), bytes.Compare(a.keys.Start, b.keys.Start))
+	})
+	for _, r := range d.ranges {
+		if r.bytes < minReclaimBytes {
+			continue
+		}
+		last := len(merged) - 1
+		if last < 0 || merged[last].cf != r.cf || !merged[last].keys.Overlaps(r.keys) {
+			merged = append(merged, r)
+		} else if end := merged[last].keys.End; len(end) > 0 && r.keys.Contains(end) {
+			merged[last].keys.End = r.keys.End
+		}
+	}
+	return merged
+}
+
 // tombstones counts the keys deleted from a region since its last compaction.
 type tombstones struct {
 	count uint64
@@ -199,8 +220,8 @@ func (n *Node) reclaimSpace(
 		warnings.warn(ctx, "cannot measure deleted data", err)
 		counts = e.addSparseRegions(&d, views(), counts)
 
-		for _, r := range d.ranges {
-			if p, ok := e.Engine.(*pebble.Engine); ok && r.bytes >= minReclaimBytes { // badger can't compact a range
+		if p, ok := e.Engine.(*pebble.Engine); ok { // badger can't compact a range
+			for _, r := range d.toCompact() {
 				err := p.Compact(ctx, r.cf, r.keys.Start, r.keys.End)
 				warnings.warn(ctx, "cannot compact deleted data", err)
 			}

@@ -193,6 +193,19 @@ func TestInstalledSnapshotIsNotCompacted(t *testing.T) {
 	})
 }
 
+func TestOverlappingDeletionsAreCompactedOnce(t *testing.T) {
+	large := func(cf engine.CF, start, end string) deletedRange {
+		return deletedRange{cf: cf, keys: region.Range{Start: []byte(start), End: []byte(end)}, bytes: minReclaimBytes}
+	}
+	d := deletions{ranges: []deletedRange{
+		large(engine.Raw, "a", "c"), large(engine.Raw, "a", "b"), large(engine.Raw, "b", "d"),
+		large(engine.Raw, "x", "y"), large(engine.Raw, "w", ""), large(engine.Default, "a", "b"),
+		{cf: engine.Raw, keys: region.Range{Start: []byte("c")}, bytes: 1},
+	}}
+	want := []deletedRange{large(engine.Default, "a", "b"), large(engine.Raw, "a", "d"), large(engine.Raw, "w", "")}
+	assert.ElementsMatch(t, want, d.toCompact())
+}
+
 // slowEngine takes longer to write than reclaimSpace waits between rounds.
 type slowEngine struct{ engine.Engine }
 

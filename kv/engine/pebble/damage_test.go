@@ -4,12 +4,14 @@
 package pebble_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -151,20 +153,39 @@ func TestDamageAnywhereInTheLogOfAKilledStoreIsRefused(t *testing.T) {
 	}
 }
 
-func TestDamagedCompanionIsIgnored(t *testing.T) {
-	dir, _ := killedStore(t, 20, 20)
-	companions, err := filepath.Glob(filepath.Join(dir, "*.synced"))
+func TestNoFlippedBitInACompanionCondemnsTheStore(t *testing.T) {
+	original, log := killedStore(t, 20, 20)
+	content, err := os.ReadFile(log + ".synced")
 	require.NoError(t, err)
-	for _, companion := range companions {
-		content, err := os.ReadFile(companion)
+	require.NotEmpty(t, content)
+	for bit := range 8 * len(content) {
+		files := vfs.NewMem()
+		_, err := vfs.Clone(vfs.Default, files, original, "store")
 		require.NoError(t, err)
-		content[15] ^= 1 // a leading zero of the length
-		require.NoError(t, os.WriteFile(companion, content, 0o644))
+		companion, err := files.OpenReadWrite("store/"+filepath.Base(log)+".synced", vfs.WriteCategoryUnspecified)
+		require.NoError(t, err)
+		_, err = companion.WriteAt([]byte{content[bit/8] ^ 1<<(bit%8)}, int64(bit/8))
+		require.NoError(t, errors.Join(err, companion.Close()))
+
+		e, err := pebble.Open("store", pebble.Options{FS: files})
+		require.NoError(t, err, "bit %d of byte %d", bit%8, bit/8)
+		wantWritten(t, e, 20)
+		require.NoError(t, e.Close())
+	}
+}
+
+func TestOpenRemovesOrphanedCompanions(t *testing.T) {
+	dir, _ := killedStore(t, 20, 20)
+	orphans := []string{filepath.Join(dir, "000900.log.synced"), filepath.Join(dir, "MANIFEST-000901.synced")}
+	for _, orphan := range orphans {
+		require.NoError(t, os.WriteFile(orphan, nil, 0o644))
 	}
 	e, err := pebble.Open(dir, pebble.Options{})
 	require.NoError(t, err)
-	wantWritten(t, e, 20)
 	require.NoError(t, e.Close())
+	for _, orphan := range orphans {
+		assert.NoFileExists(t, orphan)
+	}
 }
 
 func TestTornLogIsAccepted(t *testing.T) {

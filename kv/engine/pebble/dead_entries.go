@@ -60,20 +60,22 @@ func (e *Engine) countMiss(snap *pebble.Snapshot, key []byte) {
 	e.countSteps(iter, missSampling)
 }
 
-// countSteps counts the steps wasted by an iterator that represents the given number of reads, and
-// starts a flush if one is due.
+// countSteps counts the steps wasted by an iterator that represents the given number of reads.
 func (e *Engine) countSteps(iter *pebble.Iterator, reads int64) {
 	stats := iter.Stats()
 	taken := stats.ForwardStepCount[pebble.InternalIterCall] + stats.ReverseStepCount[pebble.InternalIterCall]
 	wanted := stats.ForwardStepCount[pebble.InterfaceCall] + stats.ReverseStepCount[pebble.InterfaceCall]
 
 	// Steps beyond the memtable's size were in tables, where a flush doesn't help.
-	written := e.dead.written.Load()
-	steps := min(int64(taken-wanted), written)
-	if steps < harmlessSteps {
-		return
+	steps := min(int64(taken-wanted), e.dead.written.Load())
+	if steps >= harmlessSteps {
+		e.waste(steps * reads)
 	}
-	if e.dead.wasted.Add(steps*reads) > flushSteps+flushStepsPerEntry*written {
+}
+
+// waste counts wasted steps, and starts a flush if one is due.
+func (e *Engine) waste(steps int64) {
+	if e.dead.wasted.Add(steps) > flushSteps+flushStepsPerEntry*e.dead.written.Load() {
 		e.flushInBackground()
 	}
 }

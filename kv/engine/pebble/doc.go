@@ -9,7 +9,8 @@
 // Concurrent writes share a sync, and unsynced writes can accumulate in a buffer (buffer.go). A
 // range delete is a single entry, however many keys it covers. Open checks the write-ahead log and
 // the manifest, because pebble mistakes corruption there for a torn write (synced.go, manifest.go).
-// A memtable is flushed early if its dead entries slow down reads (dead_entries.go).
+// A memtable is flushed early if its dead entries or its range deletes slow down reads
+// (dead_entries.go, range_deletes.go).
 //
 // A fresh store uses a few KiB of disk space. Memory use is bounded by the cache and the memtables
 // (options.go).

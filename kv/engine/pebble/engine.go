@@ -28,11 +28,12 @@ type Engine struct {
 	db   *pebble.DB
 	gate gate.Gate // counts in-flight calls and open snapshots so that Close can wait for them
 
-	unlogged bool // Options.Unlogged
-	buffers  bool // Options.WriteBuffer
-	buffer   writeBuffer
-	stalls   stalls
-	dead     deadEntries
+	unlogged   bool // Options.Unlogged
+	buffers    bool // Options.WriteBuffer
+	buffer     writeBuffer
+	stalls     stalls
+	dead       deadEntries
+	tombstones tombstones
 }
 
 var _ engine.Engine = (*Engine)(nil)
@@ -57,7 +58,10 @@ func Open(dir string, opts Options) (*Engine, error) {
 	e := &Engine{disk: opts.FS.(*disk), dir: dir, lock: lock, unlogged: opts.Unlogged, buffers: opts.WriteBuffer}
 	err = checkManifest(opts.FS, dir)
 	if err == nil {
-		e.db, err = pebble.Open(dir, pebbleOptions(opts, lock, &e.stalls, &e.dead))
+		err = removeOrphanedCompanions(opts.FS, dir)
+	}
+	if err == nil {
+		e.db, err = pebble.Open(dir, e.pebbleOptions(opts))
 	}
 	if err == nil {
 		return e, nil
@@ -129,8 +133,17 @@ func (e *Engine) commit(b *engine.Batch, wo *pebble.WriteOptions) error {
 	if b.Len() == 0 {
 		return nil
 	}
+	ranges, ops := separateRangeDeletes(b)
+	if err := e.admitTombstones(ranges); err != nil {
+		return err
+	}
 	pb := e.db.NewBatchWithSize(b.Size())
-	for op := range sortedOps(b) {
+	for _, r := range ranges {
+		if err := pb.DeleteRange([]byte(r.lower), []byte(r.upper), nil); err != nil {
+			return errors.Join(err, pb.Close())
+		}
+	}
+	for op := range sortedOps(ops) {
 		if err := stage(pb, op); err != nil {
 			return errors.Join(err, pb.Close())
 		}
@@ -142,17 +155,10 @@ func (e *Engine) commit(b *engine.Batch, wo *pebble.WriteOptions) error {
 	return pb.Close()
 }
 
-// sortedOps yields a batch's operations in key order. Sorted keys are cheaper to insert because the
+// sortedOps yields puts and deletes in key order. Sorted keys are cheaper to insert because the
 // memtable starts each search at the previous key. If several operations have the same key,
 // sortedOps yields only the last one.
-//
-// If the batch deletes a range, the order of operations matters across keys, so sortedOps yields
-// all of them in their original order.
-func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
-	ops := slices.AppendSeq(make([]engine.Op, 0, b.Len()), b.Ops())
-	if slices.ContainsFunc(ops, func(op engine.Op) bool { return op.Kind == engine.OpDeleteRange }) {
-		return b.Ops()
-	}
+func sortedOps(ops []engine.Op) iter.Seq[engine.Op] {
 	compareKeys := func(i, j int) int {
 		if ops[i].CF != ops[j].CF {
 			return cmp.Compare(ops[i].CF, ops[j].CF)
@@ -175,27 +181,19 @@ func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 	}
 }
 
-// stage adds op to a pebble batch. SetDeferred and DeleteDeferred reserve space in the batch's
-// buffer, so the column family prefix, the key and the value are copied only once.
+// stage adds a put or a delete to a pebble batch. SetDeferred and DeleteDeferred reserve space in
+// the batch's buffer, so the column family prefix, the key and the value are copied only once.
 func stage(pb *pebble.Batch, op engine.Op) error {
-	switch op.Kind {
-	case engine.OpPut:
-		d := pb.SetDeferred(1+len(op.Key), len(op.Value))
-		d.Key[0] = cfPrefix[op.CF]
-		copy(d.Key[1:], op.Key)
+	var d *pebble.DeferredBatchOp
+	if op.Kind == engine.OpPut {
+		d = pb.SetDeferred(1+len(op.Key), len(op.Value))
 		copy(d.Value, op.Value)
-		return d.Finish()
-	case engine.OpDelete:
-		d := pb.DeleteDeferred(1 + len(op.Key))
-		d.Key[0] = cfPrefix[op.CF]
-		copy(d.Key[1:], op.Key)
-		return d.Finish()
-	case engine.OpDeleteRange: // op.Value is the end of the range
-		if lower, upper, ok := encodeRange(op.CF, op.Key, op.Value); ok {
-			return pb.DeleteRange(lower, upper, nil)
-		}
+	} else {
+		d = pb.DeleteDeferred(1 + len(op.Key))
 	}
-	return nil
+	d.Key[0] = cfPrefix[op.CF]
+	copy(d.Key[1:], op.Key)
+	return d.Finish()
 }
 
 // Close implements engine.Engine.

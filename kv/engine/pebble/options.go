@@ -120,13 +120,13 @@ func (o *Options) cacheSize() int64 {
 	return cmp.Or(o.CacheBytes, DefaultCacheBytes) + 2*int64(o.shape().memTableBytes)
 }
 
-// pebbleOptions translates opts, which must come from withDefaults. Pebble reports the start and
-// end of each write stall to stalls, and each flush to dead.
-func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls, dead *deadEntries) *pebble.Options {
+// pebbleOptions translates opts, which must come from withDefaults. Pebble reports its write stalls
+// and flushes to e.
+func (e *Engine) pebbleOptions(opts Options) *pebble.Options {
 	log, shape := opts.Logger, opts.shape()
 	o := &pebble.Options{
 		FS:                          checkedLogs{opts.FS},
-		Lock:                        lock,
+		Lock:                        e.lock,
 		DisableWAL:                  opts.Unlogged,
 		CacheSize:                   opts.cacheSize(),
 		MemTableSize:                shape.memTableBytes,
@@ -141,14 +141,17 @@ func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls, dead *deadEn
 		EventListener: &pebble.EventListener{
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				log.Error("pebble: corrupt data", "file", i.Path, "err", i.Details.Error())
-				opts.FS.(*disk).damage.Store(&i.Details)
+				e.disk.damage.Store(&i.Details)
 			},
 			WriteStallBegin: func(i pebble.WriteStallBeginInfo) {
-				stalls.begin()
+				e.stalls.begin()
 				log.Warn("pebble: writes are stalled", "reason", i.Reason)
 			},
-			WriteStallEnd: stalls.end,
-			FlushBegin:    func(pebble.FlushInfo) { dead.reset() },
+			WriteStallEnd: e.stalls.end,
+			FlushBegin: func(pebble.FlushInfo) {
+				e.dead.reset()
+				e.tombstones.outdated.Store(true)
+			},
 		},
 	}
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {

@@ -127,6 +127,7 @@ func (e *Engine) pairBytes(lower, upper []byte) (size uint64, err error) {
 
 // walk adds up the sizes of keys and values.
 func (e *Engine) walk(lower, upper []byte) (size uint64, err error) {
+	e.countFragments()
 	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return 0, err

@@ -46,6 +46,7 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if s.snap == nil {
 		return nil, engine.ErrClosed
 	}
+	s.e.countFragments()
 	encoded := encodeKey(cf, key)
 	value, closer, err := s.snap.Get(encoded)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -74,6 +75,7 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 	}
 	it := &iterator{s: s, cf: cf}
 	if lower, upper, ok := encodeRange(cf, opts.Lower, opts.Upper); ok {
+		s.e.countFragments()
 		iter, err := s.snap.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 		if err != nil {
 			return nil, fmt.Errorf("iterate over %v: %w", cf, s.e.readError(err))

@@ -47,15 +47,15 @@ func TestNeededBytesCoverACopyOfTheBlobFiles(t *testing.T) {
 
 func TestStallCountsBeforeItEnds(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		var s stalls
+		var e Engine
 		// The test needs only the listener, so it uses no directory or lock.
 		opts := Options{}.withDefaults("")
-		events := pebbleOptions(opts, nil, &s, &deadEntries{}).EventListener
+		events := e.pebbleOptions(opts).EventListener
 		events.WriteStallBegin(pebble.WriteStallBeginInfo{})
 		time.Sleep(time.Second)
-		assert.Equal(t, time.Second, s.total())
+		assert.Equal(t, time.Second, e.stalls.total())
 		events.WriteStallEnd()
 		time.Sleep(time.Second)
-		assert.Equal(t, time.Second, s.total())
+		assert.Equal(t, time.Second, e.stalls.total())
 	})
 }

@@ -26,6 +26,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -100,18 +101,17 @@ func (c checkedLogs) check(log io.ReaderAt, name string) error {
 	if err != nil {
 		return err
 	}
-	var length int64
-	var want, both uint32
+	var length, want, both uint32 // no log reaches 4 GiB, and the XOR wouldn't cover the higher bits
 	_, err = fmt.Sscanf(string(record), companionFormat, &length, &want, &both)
-	if err != nil || both != uint32(length)^want {
+	if err != nil || both != length^want {
 		return nil // no record has reached the disk, or the record itself is corrupt
 	}
 	sum := crc32.New(castagnoli)
-	found, err := io.Copy(sum, io.NewSectionReader(log, 0, length))
+	found, err := io.Copy(sum, io.NewSectionReader(log, 0, int64(length)))
 	if err != nil {
 		return err
 	}
-	if found != length || sum.Sum32() != want {
+	if found != int64(length) || sum.Sum32() != want {
 		return fmt.Errorf("%w: %s has changed since it was synced", pebble.ErrCorruption, name)
 	}
 	return nil
@@ -128,6 +128,24 @@ func (c checkedLogs) withCompanion(log vfs.File, name string) (vfs.File, error) 
 func (c checkedLogs) removeCompanion(name string) error {
 	if err := c.FS.Remove(name + companionSuffix); !errors.Is(err, fs.ErrNotExist) {
 		return err
+	}
+	return nil
+}
+
+// removeOrphanedCompanions removes the companions in dir that have no log. A power failure can undo
+// the removal of a companion but not that of its log, and pebble ignores files that aren't its own.
+func removeOrphanedCompanions(files vfs.FS, dir string) error {
+	names, err := files.List(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		log, isCompanion := strings.CutSuffix(name, companionSuffix)
+		if isCompanion && isLog(log) && !slices.Contains(names, log) {
+			if err := files.Remove(files.PathJoin(dir, name)); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
