@@ -38,7 +38,7 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	if err := decodePlan(req.Plan, &plan); err != nil {
 		return nil, err
 	}
-	zone, err := zoneOf(&plan, req.Read.TS)
+	zone, err := zoneOf(&plan)
 	if err != nil {
 		return nil, err
 	}

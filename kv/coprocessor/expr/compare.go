@@ -43,6 +43,8 @@ func (e *Expr) Ordered() bool {
 		// ENUM and SET have two orderings: ORDER BY uses their numbers, but MIN and MAX use their
 		// names. We don't implement ordering for JSON or vectors.
 		return false
+	case table.TypeTimestamp: // local time repeats when daylight saving time ends
+		return !e.lacksZone()
 	}
 	return e.typ.Kind() != table.String || e.typ.Collation.Known()
 }

@@ -85,6 +85,8 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 			d.Kind = table.Uint
 		}
 		return d, nil
+	case e.lacksZone() && d.Bits != 0: // the zero time is the same in all zones
+		return null, errUnknownZone
 	case c == times && d.Kind == table.Uint:
 		return e.local(d), nil
 	case c == reals:
@@ -137,8 +139,11 @@ func (env *Env) literalNumber(b []byte) (datum, error) {
 	return table.NewUint(bigEndian(b)), nil
 }
 
+// lacksZone reports whether e is a TIMESTAMP whose local time is unknown.
+func (e *Expr) lacksZone() bool { return e.typ.Code == table.TypeTimestamp && e.env.Zone == nil }
+
 // local converts d, a value of e, from UTC to the session's zone if e is a TIMESTAMP. It returns
-// other values unchanged.
+// other values unchanged. If e lacks a zone, d must be NULL or the zero time.
 func (e *Expr) local(d datum) datum {
 	if e.typ.Code == table.TypeTimestamp && d.Kind == table.Uint && e.env.Zone != time.UTC {
 		return d.Time().In(e.env.Zone).Datum()

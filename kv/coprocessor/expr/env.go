@@ -37,6 +37,10 @@ var (
 	ErrInvalid = errors.New("invalid plan")
 )
 
+// errUnknownZone refuses a result that depends on the rules of an unknown time zone.
+var errUnknownZone = fmt.Errorf("%w TIMESTAMP values in a time zone that TiDB hasn't named: "+
+	"name yours, as in SET GLOBAL time_zone = 'Europe/Berlin', and reconnect", ErrUnsupported)
+
 // notEvaluated returns the error for a function we don't implement. TiDB would not have sent the
 // function if the operator had installed our Blacklist, so the error explains how to install it.
 func notEvaluated(what string) error {
@@ -60,7 +64,7 @@ func outOfRange(sqlType, expression string) *Error {
 // Env is the session for one request. Its expressions must be used from a single goroutine.
 type Env struct {
 	Flags    uint64         // the statement's flags
-	Zone     *time.Location // the session's time zone
+	Zone     *time.Location // the session's time zone, or nil if its rules are unknown
 	Warnings []*Error       // the warnings so far
 
 	// Work counts the steps taken so far, so that the caller can limit how long a request runs.
