@@ -173,6 +173,25 @@ func TestRestoreFromALostMachineIsResumedOnlyWithTakeOver(t *testing.T) {
 	})
 }
 
+// The test rewrites the first run's mark, as if the machine had had another name at its start.
+func TestTakeOverRespectsAHeldLockAfterTheHostNameHasChanged(t *testing.T) {
+	withSmallCluster(t, &pause{}, func(c smallCluster) {
+		want := c.content()
+		c.mustBackUp()
+		c.deleteAll()
+		c.job.TakeOver = true
+		err := c.restoreSuspendedBefore("RawBatchPut", func() {
+			for _, mark := range c.marks() {
+				assert.NoError(c.t, c.kv.Raw().CF("lock").Put(c.ctx, mark.Key, append(mark.Value, "-before"...)))
+			}
+			_, err := c.job.Restore(c.ctx)
+			assert.ErrorContains(c.t, err, "another restore is still running")
+		})
+		require.NoError(c.t, err)
+		assert.Equal(c.t, want, c.content())
+	})
+}
+
 func TestResumedRestoreLeavesNoLockFiles(t *testing.T) {
 	withSmallCluster(t, &pause{}, func(c smallCluster) {
 		c.mustBackUp()

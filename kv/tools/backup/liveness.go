@@ -5,6 +5,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -59,16 +60,20 @@ func (j Job) checkDead(r run) error {
 
 // lockOf acquires the lock that a run holds while it is alive.
 func (j Job) lockOf(r run) (*filelock.Lock, error) {
-	if r.host == "" {
-		// The mark is from release 1.0.0, whose runs lock the backup's directory instead. That is
-		// a proof only on the same machine, but such a mark offers no other.
-		return filelock.Existing(j.Dir)
+	var lock *filelock.Lock
+	_, err := os.Stat(j.lockPath(r))
+	if err == nil {
+		lock, err = filelock.Create(j.lockPath(r)) // opens the file for writing, which a lock on NFS requires
 	}
-	if host, err := os.Hostname(); err != nil || host != r.host {
-		return nil, fmt.Errorf("it began on %s", r.host)
+	// A held lock counts under any host name, because a laptop's name changes with its network. A
+	// free one doesn't, because machines may share the file without sharing its lock.
+	host, hostErr := os.Hostname()
+	if errors.Is(err, filelock.ErrLocked) || hostErr == nil && host == r.host {
+		return lock, err
 	}
-	if _, err := os.Stat(j.lockPath(r)); err != nil {
-		return nil, err
+	elsewhere := fmt.Errorf("it began on %s", cmp.Or(r.host, "an unknown machine"))
+	if err == nil {
+		return nil, errors.Join(elsewhere, lock.Close())
 	}
-	return filelock.Create(j.lockPath(r)) // opens the file for writing, which a lock on NFS requires
+	return nil, elsewhere
 }
