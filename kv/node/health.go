@@ -34,9 +34,11 @@ const (
 	checkInterval = time.Second
 	// probeInterval is the time between disk probes.
 	probeInterval = 5 * time.Second
-	// A disk counts as stuck if an operation has been running for stuckAfter. A flush on a busy
+	// A store counts as stuck if an operation has been running for stuckAfter. A flush on a busy
 	// disk takes a few seconds.
 	stuckAfter = 10 * time.Second
+	// If a hung disk is the cause, a probe has by then been waiting for longer than suspectAfter.
+	suspectAfter = (stuckAfter - probeInterval) / 2
 	// A sync is slow if it takes at least slowSync. A disk counts as slow once slowProbes
 	// consecutive probes have found a slow sync. It counts as fast again after the same number of
 	// fast probes. A spinning disk takes about 10 ms.
@@ -58,6 +60,7 @@ type selfHealth struct {
 	own       client.Health // from the checks
 	scheduler client.Health // from the last heartbeat response
 	disk      diskProbe
+	measuring time.Time // when the current measureData began; zero if none is running
 }
 
 // diskProbe is the result of the last disk probe.
@@ -100,15 +103,16 @@ func (h *selfHealth) update(change func(h *selfHealth)) {
 	change(h)
 }
 
-func (h *selfHealth) read() (own client.Health, disk diskProbe) {
+// ownProblems returns the problems that the last round of checks found.
+func (h *selfHealth) ownProblems() client.Health {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.own, h.disk
+	return h.own
 }
 
 // watchHealth starts the probes and the checks.
 func (n *Node) watchHealth(s storage, requests *server.Metrics) {
-	n.addCheck(func() *client.Problem { return n.checkDisk(s) })
+	n.addCheck(func() *client.Problem { return n.checkStorage(s) })
 	n.addCheck(n.checkDamage)
 	n.addCheck(func() *client.Problem { return checkRetired(s.EachView) })
 	n.addCheck(checkWaitingRegions(s))
@@ -124,7 +128,7 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	}))
 	n.addCheck(n.self.certificate.Load)
 
-	// Measure once now, for the first heartbeat. Then start the three loops.
+	// Measure once now, for the first heartbeat. Then start the loops.
 	n.measureData()
 	n.measureSpace()
 	n.keepBallast()
@@ -139,6 +143,11 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 		for every(ctx, probeInterval) {
 			n.probeDisk(s)
 			n.probeCertificate()
+		}
+	})
+	n.goUntilClosed(func(ctx context.Context) {
+		for every(ctx, probeInterval) {
+			n.measureData() // waits for the engine, so it must not delay the disk probe
 		}
 	})
 	n.goUntilClosed(func(ctx context.Context) {
@@ -191,7 +200,6 @@ func (n *Node) probeDisk(s storage) {
 	n.self.update(func(h *selfHealth) { h.disk.begun = begun })
 	err := n.writeProbe()
 	took := max(time.Since(begun), s.TakeSyncTime()) // a slow raft log sync also counts
-	n.measureData()
 	n.keepBallast()
 	n.self.update(func(h *selfHealth) {
 		h.disk.begun = time.Time{}
@@ -213,6 +221,8 @@ func (n *Node) writeProbe() error {
 
 // measureData records how much disk space the data uses.
 func (n *Node) measureData() {
+	n.self.update(func(h *selfHealth) { h.measuring = time.Now() })
+	defer n.self.update(func(h *selfHealth) { h.measuring = time.Time{} })
 	used := uint64(0)
 	for _, cf := range engine.CFs {
 		size, _ := n.registration.data.ApproximateSize(cf, nil, nil) // 0 for corrupt files, which have their own check
@@ -229,20 +239,39 @@ func (n *Node) probeCertificate() {
 	n.self.certificate.Store(problem)
 }
 
-// checkDisk returns the disk's worst problem: it is stuck, it returns errors, or it is slow.
-func (n *Node) checkDisk(s storage) *client.Problem {
-	_, disk := n.self.read()
-	waited := s.DiskWait()
-	if !disk.begun.IsZero() {
-		waited = max(waited, time.Since(disk.begun))
+// runningFor returns the time since begun, or 0 if begun is zero.
+func runningFor(begun time.Time) time.Duration {
+	if begun.IsZero() {
+		return 0
 	}
+	return time.Since(begun)
+}
+
+// checkStorage returns the storage's worst problem: it is stuck, or the disk returns errors or is
+// slow. A stuck store blames its disk only if the probe or the raft log is slow too.
+func (n *Node) checkStorage(s storage) *client.Problem {
+	var disk diskProbe
+	var measuring time.Time
+	n.self.update(func(h *selfHealth) { disk, measuring = h.disk, h.measuring })
+	logWait, otherWait := s.Waits()
+	diskWait := max(logWait, runningFor(disk.begun))
+	waited := max(diskWait, otherWait, runningFor(measuring))
 	switch {
-	case waited >= stuckAfter:
+	case waited >= stuckAfter && (diskWait >= suspectAfter || disk.slowSync > 0):
 		return &client.Problem{
 			Kind:     cluster.StuckDisk,
 			Critical: true,
 			What:     fmt.Sprintf("it has been waiting %s for its disk", cluster.FormatDuration(waited)),
 			Remedy:   "repair the disk; until then it won't lead any region that another store can lead",
+		}
+	case waited >= stuckAfter:
+		return &client.Problem{
+			Kind:     cluster.StuckEngine,
+			Critical: true,
+			What: fmt.Sprintf("it has been waiting %s for its engine, although its disk responds",
+				cluster.FormatDuration(waited)),
+			Remedy: "give it more CPU or memory, or reduce its load; " +
+				"until then it won't lead any region that another store can lead",
 		}
 	case disk.err != nil:
 		return &client.Problem{

@@ -153,7 +153,7 @@ func hasNews(stats, last *client.StoreStats) bool {
 }
 
 func (n *Node) storeStats(s storage) client.StoreStats {
-	problems, _ := n.self.read()
+	problems := n.self.ownProblems()
 	disk := n.space.last.Load()
 	var regions uint32
 	for range s.EachView {

@@ -189,9 +189,19 @@ var diskFaults = []fault{
 		},
 	},
 	{
-		name: "one write hangs",
+		name: "one write to the raft log hangs",
 		kind: cluster.StuckDisk,
 		says: "repair the disk",
+		cause: func(p *patient) func() {
+			p.faulty.pause("before-write-log", faultTime)
+			p.running.Go(func() { _ = p.put("k") })
+			return p.endsInTime
+		},
+	},
+	{
+		name: "the engine hangs on an idle disk",
+		kind: cluster.StuckEngine,
+		says: "more CPU or memory",
 		cause: func(p *patient) func() {
 			p.faulty.pause("before-write-data", faultTime)
 			p.running.Go(func() { _ = p.put("k") })

@@ -148,8 +148,8 @@ func (*standaloneStore) LeadsFirstRegion() bool { return true }
 // View implements storage.
 func (s *standaloneStore) View(uint64) *replica.View { return &s.view }
 
-// DiskWait implements storage. On a standalone store, only the probe monitors the disk.
-func (*standaloneStore) DiskWait() time.Duration { return 0 }
+// Waits implements storage. Only the probes monitor a standalone store.
+func (*standaloneStore) Waits() (log, other time.Duration) { return 0, 0 }
 
 // TakeSyncTime implements storage.
 func (*standaloneStore) TakeSyncTime() time.Duration { return 0 }

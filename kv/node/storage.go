@@ -34,8 +34,9 @@ type storage interface {
 	TakeChanges() []uint64
 	// LeadsFirstRegion reports whether the store leads the region that begins at the empty key.
 	LeadsFirstRegion() bool
-	// DiskWait returns how long the store's oldest write or sync has been running.
-	DiskWait() time.Duration
+	// Waits returns how long the oldest unfinished raft log operation has been running, and the
+	// oldest other write or sync.
+	Waits() (log, other time.Duration)
 	// TakeSyncTime returns how long the last log sync took, or 0 if none has completed since the
 	// last call.
 	TakeSyncTime() time.Duration

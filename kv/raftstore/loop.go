@@ -207,6 +207,8 @@ func (l *loop) carryOut(e store.Effect) error {
 }
 
 func (l *loop) writeLog(e store.WriteLog) error {
+	l.beginWait(logWrite)
+	defer l.endWait(logWrite)
 	begun := time.Now()
 	write := func() error { return l.opts.Log.Write(e.Batch, e.Durability) }
 	if err := l.between(beforeWriteLog, write, afterWriteLog); err != nil {

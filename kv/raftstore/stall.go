@@ -1,5 +1,5 @@
-// Stalls: how long the store has been waiting for its disk. A hung disk doesn't return an error, so
-// only another goroutine can detect it.
+// Stalls: how long the store has been waiting for its raft log and its engine. A hung disk doesn't
+// return an error, so only another goroutine can detect it.
 
 package raftstore
 
@@ -16,6 +16,7 @@ type wait int
 const (
 	turnEffects wait = iota // the loop carries out a turn's effects
 	applyTask               // asynchronous apply
+	logWrite                // a write to the raft log, as one of a turn's effects
 	logSync                 // a background sync of the raft log
 	dataSync                // a data sync
 	numWaits
@@ -27,15 +28,17 @@ func (s *RaftStore) beginWait(w wait) { s.waits[w].Store(int64(s.now()) + 1) }
 // endWait records that the work has finished.
 func (s *RaftStore) endWait(w wait) { s.waits[w].Store(0) }
 
-// DiskWait returns how long the oldest write or sync has been running, or 0 if none is running.
+// Waits returns how long the oldest unfinished operation has been running, or 0 if there is none.
+// The raft log spends its time on the disk, but the other work may also lack CPU time or memory.
 // Writes for snapshots don't count.
-func (s *RaftStore) DiskWait() (longest time.Duration) {
-	for i := range s.waits {
-		if begun := time.Duration(s.waits[i].Load()); begun != 0 {
-			longest = max(longest, s.now()-begun)
+func (s *RaftStore) Waits() (log, other time.Duration) {
+	running := func(w wait) time.Duration {
+		if begun := time.Duration(s.waits[w].Load()); begun != 0 {
+			return s.now() - begun
 		}
+		return 0
 	}
-	return longest
+	return max(running(logWrite), running(logSync)), max(running(turnEffects), running(applyTask), running(dataSync))
 }
 
 // wroteLog records the duration of a write to the raft log, if it was synced.

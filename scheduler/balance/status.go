@@ -17,7 +17,7 @@ const (
 	Up           StoreStatus = "Up"
 	Disconnected StoreStatus = "Disconnected" // silent: it receives no replicas or leaders
 	Down         StoreStatus = "Down"         // silent for Options.DownAfter: its replicas are replaced
-	Stuck        StoreStatus = "Stuck"        // hung disk: it receives no replicas and loses its leaders
+	Stuck        StoreStatus = "Stuck"        // hung storage: it receives no replicas and loses its leaders
 	Offline      StoreStatus = "Offline"
 	Tombstone    StoreStatus = "Tombstone"
 )

@@ -162,8 +162,8 @@ var ErrRecovering = errors.New(
 // backwards.
 const MaxAdvance = 10 * 365 * 24 * time.Hour
 
-// IsStuck reports whether the store's disk is hung.
-func (r *StoreReport) IsStuck() bool { return r.Problems.Has(StuckDisk) }
+// IsStuck reports whether the store's disk or engine is hung.
+func (r *StoreReport) IsStuck() bool { return r.Problems.Has(StuckDisk) || r.Problems.Has(StuckEngine) }
 
 // HealthKey is the key for the gRPC metadata sent with a store's heartbeat. The values are JSON. In
 // the request header, the value is a StoreReport. In the response trailer, it is a Health
@@ -205,13 +205,13 @@ type DiskTrouble int8
 const (
 	DiskWorks    DiskTrouble = iota
 	DiskDegraded             // it is slow or full, but all its data is readable
-	DiskFails                // it hangs, returns errors or has a corrupt file
+	DiskFails                // it or the engine hangs, it returns errors, or it has a corrupt file
 )
 
 // DiskTrouble returns the worst disk trouble that the store reports.
 func (s *StoreStats) DiskTrouble() DiskTrouble {
 	switch {
-	case s.Problems.Has(StuckDisk), s.Problems.Has(DiskError), s.Problems.Has(DamagedFile):
+	case s.IsStuck(), s.Problems.Has(DiskError), s.Problems.Has(DamagedFile):
 		return DiskFails
 	case s.Problems.Has(SlowDisk), s.IsOutOfSpace():
 		return DiskDegraded

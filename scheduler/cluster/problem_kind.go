@@ -13,6 +13,7 @@ type Kind struct{ name string }
 // Problems that a store detects in itself.
 var (
 	StuckDisk          = newKind("stuck-disk")
+	StuckEngine        = newKind("stuck-engine")
 	SlowDisk           = newKind("slow-disk")
 	DiskError          = newKind("disk-error")
 	DamagedFile        = newKind("corrupt-file")
