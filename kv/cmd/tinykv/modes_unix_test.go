@@ -76,7 +76,7 @@ func TestDataBackupsAndExportsArePrivateUnderADefaultACL(t *testing.T) {
 }
 
 func TestStoreMakesOlderDataPrivate(t *testing.T) {
-	dir := unpackReleased(t, "pebble")
+	dir := unpackReleased(t, "1.0.0", "pebble")
 	for _, name := range []string{"engine", "scheduler"} {
 		require.NoError(t, os.Chmod(filepath.Join(dir, name), 0o755))
 	}

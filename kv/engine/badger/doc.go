@@ -24,8 +24,9 @@
 //   - A crash can tear an unsynced transaction: every write is synced.
 //   - The default options use 607 MiB of memory and 256 MiB of disk: ours use 20 MiB and 16 MiB.
 //
-// What it leaves out: cheap range deletes (deleting more keys than a batch may hold returns
-// engine.ErrTooLarge) and cheap size estimates. Badger mistakes corruption in its value log or
-// manifest for a torn write and drops everything after it. A corrupt key in a table makes its pair
-// look missing.
+// What it leaves out: cheap size estimates and cheap range deletes. A range delete steps over every
+// key in its range, even those deleted earlier that no compaction has dropped yet, and returns
+// engine.ErrTooLarge for more keys than a batch may hold. Badger mistakes corruption in its value
+// log or manifest for a torn write and drops everything after it. A corrupt key in a table makes
+// its pair look missing.
 package badger

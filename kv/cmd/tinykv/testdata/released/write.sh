@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Writes the files that released_test.go opens. Never write an existing archive again: add one for each new format.
+# Writes the files that released_test.go opens, and archives the named directories. Never write an existing archive
+# again: add one for each release that changes what is stored. The archives came from their releases' programs:
 #
-#	bash write.sh PROGRAM ARCHIVE
+#	bash write.sh PROGRAM 1.0.0.zip pebble badger cluster backup restoring
+#	bash write.sh PROGRAM 1.1.0.zip pebble cluster
 #
-# format-7.zip was written by the tinykv program of commit 230b4958. It has data directory format 7 and backup format 1.
+# Both have data directory format 7. Release 1.1.0 added the files *.synced and CHECKSUM.
 set -euo pipefail
 tinykv=$(realpath "$1") archive=$(realpath "$2") work=$(mktemp -d) pids=()
 trap '[ ${#pids[@]} = 0 ] || kill -9 "${pids[@]}"; rm -rf "$work"' EXIT
@@ -106,4 +108,4 @@ kill -9 $!
 curl -s "http://$scheduler/pd/api/v1/gc/safepoint" | grep -q restore # otherwise it has finished: try again
 stop KILL
 
-zip -q -9 -r -X "$archive" pebble badger cluster backup restoring -x '*/BALLAST'
+zip -q -9 -r -X "$archive" "${@:3}" -x '*/BALLAST'
