@@ -35,8 +35,8 @@ func isAt(local table.Time) *tipb.Executor {
 	return where(&tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: equalTimes, Children: operands})
 }
 
-// inZone returns a table with a row for each time in UTC, and a request for the ids of the rows that
-// pass step. The session's offset is one hour, as in London's summer.
+// inZone returns a table with a row for each time in UTC, and a request for the ids of the rows
+// that pass step. The session's offset is one hour, as in London's summer.
 func inZone(t *testing.T, zone string, step *tipb.Executor, times ...table.Time) (engine.Snapshot, Request) {
 	snap := snapshotOf(t, nil, func(b *engine.Batch) {
 		for id, utc := range times {

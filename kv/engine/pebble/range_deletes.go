@@ -56,7 +56,7 @@ func (s *spanSet) contains(key []byte) bool {
 	return ok && string(key) < found.upper
 }
 
-// add adds a range delete, and returns an upper bound on the number of earlier ones that overlap it.
+// add adds a range delete. It returns an upper bound on the number of earlier ones it overlaps.
 func (s *spanSet) add(lower, upper string) (overlaps int) {
 	for {
 		other, ok := s.before(upper)
@@ -78,8 +78,8 @@ func (s *spanSet) spans() (all []span) {
 	return all
 }
 
-// separateRangeDeletes returns the union of the ranges that b deletes, and the puts and deletes that
-// no later range covers. Applying the ranges and then those operations has the same effect as b.
+// separateRangeDeletes returns the union of the ranges that b deletes, and the puts and deletes
+// that no later range covers. Applying the ranges and then those has the same effect as b.
 func separateRangeDeletes(b *engine.Batch) (ranges []span, rest []engine.Op) {
 	ops := slices.AppendSeq(make([]engine.Op, 0, b.Len()), b.Ops())
 	if !slices.ContainsFunc(ops, func(op engine.Op) bool { return op.Kind == engine.OpDeleteRange }) {
@@ -132,7 +132,9 @@ func (e *Engine) admitTombstones(ranges []span) error {
 		}
 	}
 	if t.outdated.Swap(false) || full {
-		t.deleted, t.count, t.overlaps = spanSet{}, 0, 0
+		t.deleted = spanSet{}
+		t.count = 0
+		t.overlaps = 0
 	}
 	for _, r := range ranges {
 		t.count++
