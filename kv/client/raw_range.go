@@ -35,6 +35,9 @@ type ScanOptions struct {
 	KeyOnly    bool // omit the values
 	Reverse    bool
 	TTLs       bool // return each raw pair's remaining time to live
+	// FirstPage is how many pairs the caller expects to read. If it is positive, the first request
+	// asks for no more than that. It doesn't limit the scan.
+	FirstPage int
 }
 
 // Scan returns at most limit pairs. A negative limit is an error.

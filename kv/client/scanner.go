@@ -59,7 +59,11 @@ type page struct {
 }
 
 func newScanner(c *Client, r pageReader, opts ScanOptions) *scanner {
-	return &scanner{c: c, reader: r, rest: opts, window: 1, limit: firstPagePairs}
+	s := &scanner{c: c, reader: r, rest: opts, window: 1, limit: firstPagePairs}
+	if opts.FirstPage > 0 {
+		s.limit = min(s.limit, opts.FirstPage)
+	}
+	return s
 }
 
 // more reports whether there may be another page.

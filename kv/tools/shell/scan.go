@@ -42,6 +42,9 @@ func runScan(reverse bool) func(context.Context, *Shell, input) (result, error) 
 		if err != nil {
 			return nil, err
 		}
+		if limit < math.MaxInt {
+			opts.FirstPage = limit + 1 // the extra pair shows whether there are more
+		}
 		var printer pairPrinter = &textPrinter{shell: s}
 		if s.opts.JSON {
 			printer = newJSONPrinter(s.opts.Out)
