@@ -198,7 +198,7 @@ var directions = map[string][]string{
 		"kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/security",
 		"kv/tools/shell", "raft", "internal/sys/atomicfile", "internal/sys/memlimit", "scheduler/node",
 		"scheduler/server", "internal/screen/...", "kv/node/tuning", "internal/sys/tilde", "scheduler/client",
-		"internal/sys/loglimit",
+		"internal/sys/loglimit", "kv/node/datadir",
 	},
 
 	"scheduler/tso":                 {},
@@ -341,6 +341,18 @@ func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 		require.NoError(t, err)
 		for call, ours := range instead {
 			assert.False(t, strings.Contains(string(text), call), "%s has %s: use %s", f, call, ours)
+		}
+	}
+}
+
+// It is easy to forget a sync, a link or a mode when replacing a file.
+func TestFilesAreReplacedInOnePlace(t *testing.T) {
+	t.Chdir(treeRoot)
+	for _, f := range sourceFiles(t) {
+		text, err := os.ReadFile(f)
+		require.NoError(t, err)
+		if path.Dir(f) != "internal/sys/atomicfile" {
+			assert.False(t, strings.Contains(string(text), "os.Rename("), "%s has os.Rename: use atomicfile", f)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func applyConfig(cmd *cobra.Command, path string) error {
 
 // applySetting sets a flag to a TOML value. A flag that takes KEY=VALUE pairs also accepts a table.
 func applySetting(flags *pflag.FlagSet, flag *pflag.Flag, value any) error {
-	takesPairs := flag.Value.Type() == "stringToString"
+	takesPairs := flag.Value.Type() == new(labels).Type()
 	table, isTable := value.(map[string]any)
 	if !takesPairs || !isTable {
 		text, err := settingText(value, takesPairs || flag.Value.Type() == "stringSlice")

@@ -39,12 +39,12 @@ func main() {
 	if screen.IsTerminal(os.Stdout) {
 		help.Wrap(root, help.Columns)
 	}
-	err := root.Execute()
+	cmd, err := root.ExecuteC()
 	switch {
 	case errors.Is(err, shell.ErrNegative):
 		os.Exit(negativeStatus)
 	case err != nil:
-		fmt.Fprintln(screen.NewWriter(os.Stderr), "tinykv:", oneLine(err))
+		fmt.Fprintln(screen.NewWriter(os.Stderr), "tinykv:", oneLine(nameSchedulerVariable(cmd, err)))
 		os.Exit(1)
 	}
 }
@@ -59,9 +59,7 @@ func newRootCommand() *cobra.Command {
 
 		PersistentPreRunE: checkCommandLine,
 	}
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return fmt.Errorf("%w: see %s --help", err, cmd.CommandPath())
-	})
+	root.SetFlagErrorFunc(explainFlagError)
 	root.AddCommand(
 		newServeCommand(), newSchedulerCommand(), newCertsCommand(),
 		newShellCommand(), newPlayCommand(), newSQLCommand(), newBlacklistCommand(),

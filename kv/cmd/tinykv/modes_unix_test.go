@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -57,7 +58,12 @@ func TestDataAndBackupsArePrivateInAnExistingDirectory(t *testing.T) {
 
 // In a directory with a default ACL, the umask has no effect.
 func TestDataBackupsAndExportsArePrivateUnderADefaultACL(t *testing.T) {
-	data, backup, exports := openDirectory(t), openDirectory(t), openDirectory(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has default ACLs")
+	}
+	data := openDirectory(t)
+	backup := openDirectory(t)
+	exports := openDirectory(t)
 	if err := exec.Command("setfacl", "-d", "-m", "o::rx", data, backup, exports).Run(); err != nil {
 		prerequisite.Missing(t, "needs setfacl and a file system with ACLs: install the acl package")
 	}

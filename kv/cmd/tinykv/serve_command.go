@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"tinykv/internal/sys/memlimit"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
+	"tinykv/kv/node/datadir"
 	"tinykv/kv/node/tuning"
 	"tinykv/raft"
 )
@@ -124,7 +126,7 @@ Any flag can be set by name in a TOML file: --config FILE. The command line take
 			"report a committed transaction as failed)")
 
 	flags.StringSliceVar(&f.Schedulers, schedulerFlag, nil, "addresses of the cluster's scheduler")
-	flags.StringToStringVar(&f.Labels, "labels", nil,
+	flags.Var((*labels)(&f.Labels), "labels",
 		"the store's location, such as zone=eu1,host=h7: see the scheduler's --location-labels")
 	flags.StringVar(&f.reads, "reads", "lease",
 		"how a leader confirms its leadership before serving a read: lease (by the clock), index (by asking the "+
@@ -175,6 +177,10 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 	}
 	f.AllFastCommits = f.fastCommits == "all"
 
+	if err := f.applySchedulerVariable(cmd); err != nil {
+		return err
+	}
+
 	// Reject flags that would have no effect on this kind of store.
 	if f.Engine != open.Default && cmd.Flags().Changed(blockCacheFlag) {
 		return fmt.Errorf("--%s is for %s and can't be used with --engine %s", blockCacheFlag, open.Default, f.Engine)
@@ -193,6 +199,21 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 		}
 	}
 	return nil
+}
+
+// applySchedulerVariable lets the variable name the store's cluster, unless a setting or the data
+// directory shows that the store is standalone. The user may have set it only for the shell.
+func (f *serveFlags) applySchedulerVariable(cmd *cobra.Command) error {
+	decided := slices.ContainsFunc([]string{schedulerFlag, schedulerAddrFlag, apiFlag}, cmd.Flags().Changed)
+	if decided || f.Engine != open.Default || datadir.IsStandalone(f.DataDir) {
+		return nil
+	}
+	err := applySchedulerVariable(cmd.Flags())
+	if len(f.Schedulers) > 0 {
+		f.Logger.Info("joining the cluster in "+schedulerVariable+": unset it to run a standalone store",
+			"scheduler", f.Schedulers)
+	}
+	return err
 }
 
 // serve runs a store until it is stopped by a signal, a failure, or node.ErrRestart.

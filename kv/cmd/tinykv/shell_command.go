@@ -48,10 +48,10 @@ pipe. When reading from a pipe, it reports each failed command with its line num
 status 1. A failure inside a transaction rolls the transaction back and skips its remaining
 commands.
 
-A command's arguments are taken as they are. Put -- before keys and values that may begin with --.
-Unless the output is a terminal, get prints the value's bytes and a newline, and scan prints the
-whole range. The exit status is 3 if a key has no value or cas didn't swap, and 1 after an error.
-"tinykv shell help" lists the commands.`,
+A command's arguments are taken as they are. Put -- before keys and values that may begin with a
+dash. Unless the output is a terminal, get prints the value's bytes and a newline, and scan prints
+the whole range. The exit status is 3 if a key has no value or cas didn't swap, and 1 after an
+error. "tinykv shell help" lists the commands.`,
 		Example: `  tinykv shell
   tinykv shell put a 1
   tinykv shell --json scan a c
@@ -62,7 +62,7 @@ whole range. The exit status is 3 if a key has no value or cas didn't swap, and 
 			if timeout <= 0 {
 				return fmt.Errorf("--timeout %v: use a positive duration, such as 10s or 24h", timeout)
 			}
-			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGTERM)
+			ctx, stop := signal.NotifyContext(cmd.Context(), endingSignals()...)
 			defer stop()
 			tls, err := certificates.Load()
 			if err != nil {
@@ -95,6 +95,15 @@ whole range. The exit status is 3 if a key has no value or cas didn't swap, and 
 	certificates.AddFlags(cmd.Flags())
 	cmd.Flags().SetInterspersed(false) // flags after the command belong to the command
 	return cmd
+}
+
+// endingSignals lists the signals after which the shell cleans up and exits. It removes an
+// unfinished export, and rolls back its transaction.
+func endingSignals() []os.Signal {
+	if signal.Ignored(syscall.SIGHUP) { // as under nohup
+		return []os.Signal{syscall.SIGTERM}
+	}
+	return []os.Signal{syscall.SIGTERM, syscall.SIGHUP}
 }
 
 // invocation returns the program's name and the arguments that precede the shell's command.

@@ -10,8 +10,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -69,20 +71,46 @@ func (s scripter) shell(input string, args ...string) outcome {
 	return s.run(input, filepath.Join(s.dir, "tinykv"), append([]string{"shell"}, args...)...)
 }
 
-// Each "sh" block in the page is followed by a "text" block with its output.
-func TestRecipesOfTheShellsPage(t *testing.T) {
-	if _, err := exec.LookPath("jq"); err != nil {
-		prerequisite.Missing(t, "needs jq: install the jq package")
-	}
-	s := newScripter(t)
+// recipes returns each "sh" block in the shell's page, and the "text" block with its output.
+func recipes(t *testing.T) (scripts, outputs []string) {
+	needs(t, "jq")
 	page, err := os.ReadFile("../../../doc/operations/shell.md")
 	require.NoError(t, err)
-	recipes := regexp.MustCompile("(?s)```sh\n(.*?)```\n\n```text\n(.*?)```").FindAllStringSubmatch(string(page), -1)
-	require.NotEmpty(t, recipes)
-	require.Len(t, recipes, strings.Count(string(page), "```sh\n"))
-	for _, recipe := range recipes {
-		assert.Equal(t, outcome{out: recipe[2]}, s.sh(recipe[1]), recipe[1])
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```\n\n```text\n(.*?)```")
+	for _, match := range blocks.FindAllStringSubmatch(string(page), -1) {
+		scripts, outputs = append(scripts, match[1]), append(outputs, match[2])
 	}
+	require.NotEmpty(t, scripts)
+	require.Len(t, scripts, strings.Count(string(page), "```sh\n"))
+	return scripts, outputs
+}
+
+func needs(t *testing.T, program string) {
+	if _, err := exec.LookPath(program); err != nil {
+		prerequisite.Missing(t, "needs %s: install the %[1]s package", program)
+	}
+}
+
+func TestRecipesOfTheShellsPage(t *testing.T) {
+	scripts, outputs := recipes(t)
+	for _, systemShell := range []string{"bash", "dash", "zsh"} {
+		t.Run(systemShell, func(t *testing.T) {
+			needs(t, systemShell)
+			s := newScripter(t)
+			for i, script := range scripts {
+				assert.Equal(t, outcome{out: outputs[i]}, s.run("", systemShell, "-ec", script), script)
+			}
+		})
+	}
+}
+
+func TestRenameRecipeStopsAtAKeyThatIsNotUTF8(t *testing.T) {
+	scripts, _ := recipes(t)
+	rename := scripts[slices.IndexFunc(scripts, func(s string) bool { return strings.Contains(s, "delete-range") })]
+	s := newScripter(t)
+	require.NoError(t, s.raw.Put(step(t), []byte("user:\x00\x80"), []byte("kept")))
+	assert.NotZero(t, s.run("", "sh", "-c", rename).status)
+	assert.Equal(t, "kept", s.takeStored()["user:\x00\x80"])
 }
 
 func TestNegativeAnswerHasAStatusOfItsOwn(t *testing.T) {
@@ -111,6 +139,31 @@ func TestOtherNamesForStandardOutputGetOnlyTheData(t *testing.T) {
 	assert.Equal(t, outcome{out: strings.Repeat(`{"key":"a","value":"1"}`+"\n", 2) + "1"}, got)
 }
 
+// The export can't finish, because the only store is paused.
+func TestSignalRemovesAnUnfinishedExport(t *testing.T) {
+	t.Parallel() // it mostly waits
+	ready, err := run(t, program, "scheduler", "--data-dir", t.TempDir(), "--addr", anyPort).AwaitReady(step(t))
+	require.NoError(t, err)
+	store := run(t, program, "serve", "--data-dir", t.TempDir(), "--scheduler", ready["scheduler"],
+		"--addr", anyPort, "--status-addr", anyPort)
+	_, err = store.AwaitReady(step(t))
+	require.NoError(t, err)
+	require.NoError(t, store.Pause())
+	for _, ending := range append(endingSignals(), os.Interrupt) {
+		dir := t.TempDir()
+		hasFile := func() bool {
+			entries, err := os.ReadDir(dir)
+			return err == nil && len(entries) > 0
+		}
+		export := run(t, program, "shell", "--scheduler", ready["scheduler"], "--timeout", "1h",
+			"export", "--file", filepath.Join(dir, "pairs"))
+		require.Eventually(t, hasFile, stepTimeout, 10*time.Millisecond)
+		export.Signal(ending)
+		assert.Equal(t, 1, awaitExit(t, export), ending)
+		assert.False(t, hasFile(), ending)
+	}
+}
+
 func TestScriptDoesNotReadItsOwnLinesAsAValue(t *testing.T) {
 	got := newScripter(t).shell("put a --file /dev/stdin\n")
 	assert.Contains(t, got.err, "standard input holds the commands")
@@ -123,7 +176,7 @@ func TestTimeoutOfZeroIsRefused(t *testing.T) {
 // The hints are pasted into sh without TINYKV_SCHEDULER, so each must name the cluster itself.
 func TestHintsOfAScanWorkInTheSystemShell(t *testing.T) {
 	s := newScripter(t)
-	keys := []string{"--a b", "--it's $HOME", `--z\x41`, "--z\xff\n"}
+	keys := []string{"--a b", "--it's $HOME", `--z\x41`, "--z\xff\n", "-a", "-b"}
 	var want []string
 	for _, key := range append([]string{"z"}, keys...) {
 		require.NoError(t, s.raw.Put(step(t), []byte(key), nil))
@@ -131,7 +184,7 @@ func TestHintsOfAScanWorkInTheSystemShell(t *testing.T) {
 	for _, key := range keys {
 		want = append(want, shell.Quote([]byte(key))+"\n")
 	}
-	next := fmt.Sprintf("tinykv shell --scheduler %s scan --prefix=-- --keys --limit 1", s.scheduler)
+	next := fmt.Sprintf("tinykv shell --scheduler %s scan --prefix=- --keys --limit 1", s.scheduler)
 	s.scheduler = ""
 	var got []string
 	for next != "" && len(got) <= len(want) {
@@ -155,7 +208,7 @@ func TestEachSchedulerFlagFollowsTheVariable(t *testing.T) {
 	t.Setenv(schedulerVariable, "a:1, b:2\r\n")
 	commands := 0
 	for _, cmd := range newRootCommand().Commands() {
-		if cmd.Flags().Lookup(schedulerFlag) == nil {
+		if cmd.Flags().Lookup(schedulerFlag) == nil || cmd.Name() == "serve" { // which has a test of its own
 			continue
 		}
 		commands++
@@ -165,7 +218,18 @@ func TestEachSchedulerFlagFollowsTheVariable(t *testing.T) {
 		require.NoError(t, checkCommandLine(cmd, nil))
 		assert.Equal(t, "[c:3]", cmd.Flag(schedulerFlag).Value.String(), cmd.Name())
 	}
-	assert.GreaterOrEqual(t, commands, 5)
+	assert.GreaterOrEqual(t, commands, 4)
+}
+
+func TestErrorNamesTheSchedulerVariable(t *testing.T) {
+	s := newScripter(t)
+	s.scheduler = "127.0.0.1:1"
+	assert.Contains(t, s.shell("", "--timeout", "100ms", "get", "a").err, schedulerVariable)
+}
+
+func TestWaitForTheReaderOfAPipeEnds(t *testing.T) {
+	got := newScripter(t).sh("tinykv shell put a 1; mkfifo unread; tinykv shell --timeout 2s get a --file unread")
+	assert.Equal(t, 1, got.status, got.err)
 }
 
 func TestListInAFlagMayHaveAnySeparator(t *testing.T) {

@@ -67,6 +67,17 @@ func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
 	return d, nil
 }
 
+// IsStandalone reports whether path is the directory of a standalone store, on the real file
+// system. It returns false if it can't tell, in which case Open reports the cause.
+func IsStandalone(path string) bool {
+	data, err := os.ReadFile(filepath.Join(path, identityName))
+	if err != nil {
+		return false
+	}
+	id, err := decodeIdentity(data)
+	return err == nil && !id.Replicated
+}
+
 // unreadable returns the error for a data directory that can't be read.
 func unreadable(err error) error {
 	return fmt.Errorf("cannot read the data directory: %w; %s", err, atomicfile.Advice(err))

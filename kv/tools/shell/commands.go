@@ -5,12 +5,9 @@ package shell
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"tinykv/internal/wording"
 )
 
 // command is an entry in the table.
@@ -30,14 +27,6 @@ type command struct {
 	long      string // more lines; may be empty
 	example   []string
 	run       func(ctx context.Context, s *Shell, in input) (result, error)
-}
-
-// flag is --name or --name VALUE, anywhere after the command name.
-type flag struct {
-	name  string
-	value string // name of its value; "" if it takes none
-	short string // one line of help
-	shown bool   // command.args already shows the flag
 }
 
 // input holds the parsed words after the command name.
@@ -121,13 +110,6 @@ func (c command) shortUsage() string {
 	return strings.Join(words, " ")
 }
 
-func (f flag) usage() string {
-	if f.value == "" {
-		return "--" + f.name
-	}
-	return "--" + f.name + " " + f.value
-}
-
 // find looks up a command by name or alias, in any letter case. The error suggests the closest
 // name.
 func (all table) find(name string) (command, error) {
@@ -144,85 +126,24 @@ func (all table) find(name string) (command, error) {
 	return command{}, fmt.Errorf("unknown command %s: type help for a list", truncate([]byte(name)))
 }
 
-// errUnknownFlag means that a word looks like a flag, but the command has none with that name.
-var errUnknownFlag = errors.New("no flag")
-
-// isFlag reports whether a word is a flag, or the "--" after which no word is a flag.
-func (w Word) isFlag() bool { return !w.Quoted && strings.HasPrefix(w.Text, "--") }
-
-// parse splits the words after the name into arguments and flags.
-func (c command) parse(words []Word) (input, error) {
-	in := input{flags: map[string]string{}}
-	flagsEnded := false
-	for i := 0; i < len(words); i++ {
-		w := words[i]
-		if flagsEnded || !w.isFlag() {
-			in.args = append(in.args, []byte(w.Text))
-			continue
-		}
-		if w.Text == "--" {
-			flagsEnded = true
-			continue
-		}
-
-		// A flag's value either follows "=" or is the next word.
-		name, value, hasValue := strings.Cut(w.Text[len("--"):], "=")
-		at := slices.IndexFunc(c.flags, func(f flag) bool { return strings.EqualFold(f.name, name) })
-		if at < 0 {
-			return input{}, fmt.Errorf("%s has %w --%s (if it is a key or a value, put -- before it); usage: %s",
-				c.name, errUnknownFlag, truncate([]byte(name)), c.usage())
-		}
-		f := c.flags[at]
-		switch takesValue := f.value != ""; {
-		case in.has(f.name):
-			return input{}, fmt.Errorf("--%s is given twice; usage: %s", f.name, c.usage())
-		case !takesValue && hasValue:
-			return input{}, fmt.Errorf("--%s takes no value; usage: %s", f.name, c.usage())
-		case takesValue && !hasValue:
-			i++
-			if i == len(words) || words[i].isFlag() {
-				return input{}, fmt.Errorf("--%s needs a value, as in --%[1]s=%s; usage: %s",
-					f.name, f.value, c.usage())
-			}
-			value = words[i].Text
-		}
-		in.flags[f.name] = value
-	}
-	tooMany := c.max >= 0 && len(in.args) > c.max
-	if len(in.args) < c.min || tooMany {
-		remedy := ""
-		if tooMany && c.max > 0 {
-			remedy = " (if one contains spaces, put it in single quotes)"
-		}
-		return input{}, fmt.Errorf("%s takes %s, not %d%s; usage: %s",
-			c.name, c.count(), len(in.args), remedy, c.usage())
-	}
-	return in, nil
-}
-
-// count describes how many arguments the command takes, such as "1 to 3 arguments".
-func (c command) count() string {
-	switch {
-	case c.max < 0:
-		return fmt.Sprintf("at least %d", c.min)
-	case c.min == c.max:
-		return wording.Plural(c.max, "argument")
-	}
-	return fmt.Sprintf("%d to %d arguments", c.min, c.max)
-}
-
-// nearest returns the command name or alias with the smallest edit distance to name. It also
-// reports whether that word is close enough to suggest. The distance must be less than the word's
-// length. It must also be 1, or at most a third of that length.
+// nearest returns the command name or alias that is closest to name, and whether it is close enough
+// to suggest.
 func (all table) nearest(name string) (string, bool) {
-	const tooLong = 32 // far longer than any command, so not worth comparing
-	if len(name) > tooLong {
-		return "", false
-	}
-	names := []string{}
+	var names []string
 	for _, c := range all {
 		names = append(names, c.name)
 		names = append(names, c.aliases...)
+	}
+	return nearest(name, names)
+}
+
+// nearest returns the one of names with the smallest edit distance to name. It also reports whether
+// that word is close enough to suggest. The distance must be less than the word's length. It must
+// also be 1, or at most a third of that length.
+func nearest(name string, names []string) (string, bool) {
+	const tooLong = 32 // far longer than any command or flag, so not worth comparing
+	if len(name) > tooLong || len(names) == 0 {
+		return "", false
 	}
 	best := slices.MinFunc(names, func(a, b string) int {
 		return cmp.Or(cmp.Compare(distance(name, a), distance(name, b)), cmp.Compare(a, b))

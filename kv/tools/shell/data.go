@@ -28,7 +28,7 @@ const maxTTL = math.MaxUint32
 // maxBatchGetBytes limits the values that one batch-get prints.
 const maxBatchGetBytes = 64 << 20
 
-// otherAPITimeout bounds the look at the other API after a get finds nothing.
+// otherAPITimeout bounds the look at the other API after a get or an export finds nothing.
 const otherAPITimeout = time.Second
 
 var (
@@ -102,11 +102,13 @@ func dataCommands() []command {
 			run:     runDelete,
 		},
 		{
-			name:    "delete-range",
-			raw:     true,
-			args:    "START END",
-			max:     2,
-			flags:   []flag{{name: "prefix", value: "P", short: "instead of START and END: the keys with this prefix"}},
+			name: "delete-range",
+			raw:  true,
+			args: "START END",
+			max:  2,
+			flags: []flag{{
+				name: "prefix", value: "P", short: "instead of START and END: the keys with this prefix", guarded: true,
+			}},
 			short:   "delete all keys: START <= key < END",
 			long:    `"" means no bound: delete-range "" "" deletes everything.`,
 			example: []string{"delete-range a c", "delete-range --prefix user:"},
@@ -253,7 +255,7 @@ func runGet(ctx context.Context, s *Shell, in input) (result, error) {
 	if !found || !in.has("file") {
 		return newValue(got, found), nil
 	}
-	err = s.create(in.flags["file"], func(w io.Writer) error {
+	err = s.create(ctx, in.flags["file"], func(w io.Writer) error {
 		_, err := w.Write(got)
 		return err
 	})

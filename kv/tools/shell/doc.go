@@ -19,6 +19,7 @@
 //
 //  1. For any bytes b, ParseWords(Quote(b)) returns one word whose text is b.
 //  2. An unknown command, or one with invalid arguments, has no effect. Its error shows the syntax.
+//     A mistyped flag is never taken for a key or a value: see flags.go.
 //  3. If commands come from a pipe, the shell continues after one fails. It reports the failure
 //     with its line number, and the exit status is 1. A failure inside a transaction rolls it back,
 //     and the shell resumes after that transaction's commit or rollback. Input that ends inside a

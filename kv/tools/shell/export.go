@@ -45,16 +45,43 @@ func runExport(ctx context.Context, s *Shell, in input) (result, error) {
 	if s.isOutput(path) && s.opts.Terminal {
 		progress.out = io.Discard // the pairs themselves show the progress
 	}
-	err = s.create(path, func(w io.Writer) error { return s.export(ctx, opts, w, progress) })
+	err = s.create(ctx, path, func(w io.Writer) error { return s.export(ctx, opts, w, progress) })
 	progress.erase()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, fmt.Errorf("the export is incomplete: %w", err)
-	case s.isOutput(path): // the output must hold nothing but pairs
+	}
+	if progress.pairs == 0 {
+		s.noteOtherPairs(ctx, opts)
+	}
+	if s.isOutput(path) { // the output must hold nothing but pairs
 		fmt.Fprintln(progress.out, progress.result().text())
 		return nil, nil
 	}
 	return progress.result(), nil
+}
+
+// noteOtherPairs prints a notice if a range that an export found empty has pairs in the other API.
+// It ignores errors because the export itself has succeeded.
+func (s *Shell) noteOtherPairs(ctx context.Context, opts client.ScanOptions) {
+	ctx, cancel := context.WithTimeout(ctx, otherAPITimeout)
+	defer cancel()
+	other, notice := s.opts.KV(""), "there are raw pairs: export them outside a transaction"
+	if s.txn == nil {
+		txn, err := s.opts.Transactions.Begin(ctx)
+		if err != nil {
+			return
+		}
+		defer txn.Rollback()
+		other = transactional{txn: txn}
+		notice = "there are transactional pairs: export them between begin and commit, at the prompt or in a pipe"
+	}
+	first := client.ScanOptions{Start: opts.Start, End: opts.End, KeyOnly: true, FirstPage: 1}
+	for _, err := range other.All(ctx, first) {
+		if err == nil {
+			fmt.Fprintln(s.opts.Err, "the export is empty, but", notice)
+		}
+		break
+	}
 }
 
 // export writes a line for each pair in a range.
@@ -128,7 +155,10 @@ func (im *importer) read(ctx context.Context, r io.Reader) error {
 			p, err = parsePair(line)
 		}
 		if err == nil && p.TTL > 0 && im.shell.txn != nil {
-			err = errors.New(`the pair has a "ttl", which transactions don't support`)
+			err = errors.New(`the pair has a "ttl", which transactions don't support: import it outside one`)
+		}
+		if errors.Is(err, ErrLongLine) {
+			err = fmt.Errorf("%w: put each pair on a line of its own", err)
 		}
 		if _, unreadable := errors.AsType[*fs.PathError](err); unreadable && number == 1 {
 			return err

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -47,20 +48,22 @@ const lineExample = `each line must look like {"key":"a","value":"1"}`
 
 // parsePair returns the pair on a line, if a store would accept it.
 func parsePair(line []byte) (p client.Pair, err error) {
-	if !utf8.Valid(line) {
-		return p, errors.New("the text isn't UTF-8: convert the file to UTF-8")
-	}
-	if !bytes.HasPrefix(bytes.TrimSpace(line), []byte("{")) {
+	switch start := bytes.TrimSpace(line); {
+	case bytes.HasPrefix(start, []byte("[")):
+		return p, convert("a JSON array", ".[]")
+	case !bytes.HasPrefix(start, []byte("{")):
 		return p, errors.New("it isn't a JSON object: " + lineExample)
+	case !utf8.Valid(line):
+		return p, errors.New(`the text isn't UTF-8: convert the file to UTF-8, or put binary data in "value_base64"`)
 	}
 	var fields exportLine
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&fields); err != nil {
-		return p, fmt.Errorf("%.100s: %s", strings.TrimPrefix(err.Error(), "json: "), lineExample)
+		return p, explainJSON(line, err)
 	}
 	if len(bytes.TrimSpace(line[decoder.InputOffset():])) > 0 {
-		return p, errors.New("text follows the pair: " + lineExample)
+		return p, errors.New("text follows the pair: put each pair on a line of its own, without a comma")
 	}
 	if p.Key, err = parseBytes("key", fields.Key, fields.KeyBase64, txn.MaxKeySize); err != nil {
 		return p, err
@@ -75,16 +78,53 @@ func parsePair(line []byte) (p client.Pair, err error) {
 	return p, err
 }
 
+// etcdFilter converts one of etcd's pairs, which has no "value" if the value is empty.
+const etcdFilter = `{key_base64: .key, value_base64: (.value // "")}`
+
+// foreignFormats lists what other commands write: a field that identifies each format, and the jq
+// filter that converts it. Merely removing the extra fields would store base64 as text.
+var foreignFormats = []struct{ field, what, filter string }{
+	{"flags", "from consul, with the value in base64", `{key, value_base64: (.value // "")}`},
+	{"kvs", "from etcdctl, in base64", ".kvs[] | " + etcdFilter},
+	{"mod_revision", "from etcdctl, in base64", etcdFilter},
+	{"pairs", "the result of a scan", ".pairs[]"},
+}
+
+// explainJSON adds the repair to an error from decoding a line.
+func explainJSON(line []byte, err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("the object doesn't end on this line; unless the file was cut off, %w",
+			convert("JSON on several lines", "."))
+	}
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(line, &fields) // invalid JSON has no fields
+	for _, format := range foreignFormats {
+		if fields[format.field] != nil {
+			return convert(format.what, format.filter)
+		}
+	}
+	cause := fmt.Sprintf("%.100s", strings.TrimPrefix(err.Error(), "json: "))
+	if strings.HasPrefix(cause, "unknown field") {
+		return fmt.Errorf(`%s: use "key", "value" and "ttl", or "key_base64" and "value_base64" for base64`, cause)
+	}
+	return fmt.Errorf("%s: %s", cause, lineExample)
+}
+
+// convert returns the error for JSON that a jq filter turns into an export.
+func convert(what, filter string) error {
+	return fmt.Errorf("it is %s: convert the file with jq -c '%s'", what, filter)
+}
+
 // parseBytes returns the bytes in a field or in its _base64 counterpart.
 func parseBytes(name string, text, encoded field, limit int) (b []byte, err error) {
 	switch {
 	case (text == nil) == (encoded == nil):
-		return nil, fmt.Errorf(`there must be exactly one of "%s" and "%[1]s_base64"`, name)
+		return nil, fmt.Errorf(`there must be exactly one of "%s" and "%[1]s_base64", and null counts as none`, name)
 	case text != nil:
 		b, err = parseString(text)
 	default:
 		if b, err = parseString(encoded); err == nil {
-			b, err = base64.StdEncoding.AppendDecode(nil, b)
+			b, err = parseBase64(b)
 		}
 	}
 	switch {
@@ -96,10 +136,18 @@ func parseBytes(name string, text, encoded field, limit int) (b []byte, err erro
 	return b, nil
 }
 
+func parseBase64(text []byte) ([]byte, error) {
+	b, err := base64.StdEncoding.AppendDecode(nil, text)
+	if err != nil {
+		return nil, fmt.Errorf("%w: use the standard alphabet, with + and /, and pad it with =", err)
+	}
+	return b, nil
+}
+
 // parseString returns the text of a JSON string.
 func parseString(f field) ([]byte, error) {
 	if f[0] != '"' {
-		return nil, errors.New("it must be a string, in double quotes")
+		return nil, errors.New("it must be a string, in double quotes (jq's tostring makes one)")
 	}
 	if !bytes.Contains(f, []byte(`\`)) {
 		return f[1 : len(f)-1], nil
@@ -154,7 +202,8 @@ func parseSeconds(f field) (time.Duration, error) {
 	}
 	seconds, err := strconv.ParseUint(strings.TrimSuffix(strings.Trim(string(f), `"`), ".0"), 10, 64)
 	if err != nil || seconds > maxTTL {
-		return 0, fmt.Errorf(`"ttl" must be a whole number of seconds from 0 to %d`, maxTTL)
+		return 0, fmt.Errorf(`"ttl" must be a whole number of seconds up to %d, or 0 for a pair that never expires`,
+			maxTTL)
 	}
 	return time.Duration(seconds) * time.Second, nil
 }

@@ -10,14 +10,20 @@ import (
 	"io"
 	"iter"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/stats"
 
+	"tinykv/internal/prerequisite"
 	"tinykv/internal/sys/virtualtime"
 	"tinykv/kv/client"
 	"tinykv/kv/txn"
@@ -157,14 +163,15 @@ func TestImportStopsAtABadLineAndSaysWhatItWrote(t *testing.T) {
 		`{"key":"b","key_base64":"Yg==","value":""}`:    `exactly one of "key"`,
 		`{"key":"b","value":2}`:                         "must be a string",
 		`{"key":"b","value":"2","value":"3"}`:           "appears twice",
-		`{"key":"b","value":"2","tll":5}`:               `unknown field "tll"`,
+		`{"key":"b","value":"2","tll":5}`:               `unknown field "tll": use "key", "value" and "ttl"`,
+		`{"Key":"b","LockIndex":0,"Value":"Mg=="}`:      `"value_base64" for base64`,
 		`{"key":"b","value":"2","ttl":-1}`:              "number of seconds",
 		`{"key":"b","value":"\udcff"}`:                  "half of a character",
 		`{"key":"b","value":"\\\ud83d\u0041"}`:          `\ud83d is half`,
 		`{"key":"b","value_base64":"*"}`:                "illegal base64",
 		`{"key":"","value":"2"}`:                        "the key is empty",
 		`{"key":"b","value":"2"}{"key":"c","value":""}`: "text follows",
-		`{"key":"b","val`:                               "unexpected EOF",
+		`{"key":"b","val`:                               "the file was cut off",
 		"{\"key\":\"caf\xe9\",\"value\":\"\"}":          "isn't UTF-8",
 		"b,2":                                           "isn't a JSON object",
 		`{"value":"","key":"` + longKey + `"}`:          "the maximum is 8192",
@@ -175,6 +182,79 @@ func TestImportStopsAtABadLineAndSaysWhatItWrote(t *testing.T) {
 		assert.ErrorContains(t, err, "input line 3: ")
 		assert.ErrorContains(t, err, "written: the 1 pair before that line")
 		assert.Equal(t, map[string]string{"a": "1"}, m.pairs, want)
+	}
+}
+
+// The test follows the advice in each refusal, until the file is accepted.
+func TestRefusalOfAnImportLeadsToTheRightPairs(t *testing.T) {
+	if _, err := exec.LookPath("jq"); err != nil {
+		prerequisite.Missing(t, "needs jq: install the jq package")
+	}
+	const consulA, consulB = `{"key":"a","flags":0,"value":"UG9ydG8="}`, `{"key":"b","flags":0,"value":""}`
+	const etcdA, etcdB = `{"key":"YQ==","mod_revision":2,"value":"UG9ydG8="}`, `{"key":"Yg==","mod_revision":3}`
+	const a, b = `{"key":"a","value":"Porto"}`, `{"key":"b","value":""}`
+	for _, file := range []string{
+		"[\n\t" + consulA + ",\n\t" + consulB + "\n]\n", consulA + "\n" + consulB,
+		`{"header":{"revision":3},"kvs":[` + etcdA + "," + etcdB + `],"count":2}`, etcdA + "\n" + etcdB,
+		"[" + a + "," + b + "]", `{"pairs":[` + a + "," + b + `],"more":false}`,
+		strings.NewReplacer("{", "{\r\n  ", ",", ",\r\n  ").Replace(a + "\r\n" + b),
+	} {
+		m := newMemoryCluster()
+		_, err := runArgs(t, m, file, "import", "-")
+		for repairs := 0; err != nil && repairs < 2; repairs++ {
+			advice := regexp.MustCompile(`jq -c '(.*)'`).FindStringSubmatch(err.Error())
+			require.NotNil(t, advice, err)
+			jq := exec.CommandContext(t.Context(), "jq", "-c", advice[1])
+			jq.Stdin = strings.NewReader(file)
+			converted, jqErr := jq.Output()
+			require.NoError(t, jqErr)
+			file = string(converted)
+			_, err = runArgs(t, m, file, "import", "-")
+		}
+		require.NoError(t, err)
+		assert.Equal(t, map[string]string{"a": "Porto", "b": ""}, m.pairs, file)
+	}
+}
+
+func TestEmptyExportNamesTheOtherAPI(t *testing.T) {
+	var out bytes.Buffer
+	s := newTransactionShells(t, &out, "one")["one"]
+	run := func(script string) string {
+		out.Reset()
+		require.NoError(t, s.RunPipe(t.Context(), strings.NewReader(script)))
+		return out.String()
+	}
+	run("put raw 1\nbegin\nput txn 1\ncommit")
+	assert.Contains(t, run("export --prefix txn"), "there are transactional pairs")
+	assert.Contains(t, run("begin\nexport --prefix raw\ncommit"), "there are raw pairs")
+	assert.Empty(t, run("export --prefix neither"))
+}
+
+// byteCounter counts the bytes in a client's responses.
+type byteCounter struct{ atomic.Int64 }
+
+func (*byteCounter) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }
+func (*byteCounter) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (*byteCounter) HandleConn(context.Context, stats.ConnStats)                       {}
+func (c *byteCounter) HandleRPC(_ context.Context, event stats.RPCStats) {
+	if response, ok := event.(*stats.InPayload); ok {
+		c.Add(int64(response.Length))
+	}
+}
+
+func TestScanWithALimitFetchesOnlyOneMorePair(t *testing.T) {
+	const valueBytes = 10_000
+	var received byteCounter
+	s := shellOn(t, startNode(t), new(bytes.Buffer), grpc.WithStatsHandler(&received))
+	var puts string
+	for i := range 20 {
+		puts += fmt.Sprintln("put", i, strings.Repeat("v", valueBytes))
+	}
+	require.NoError(t, s.RunPipe(t.Context(), strings.NewReader(puts+"begin\n"+puts+"commit")))
+	for _, script := range []string{"scan --limit 1", "rscan --limit 1", "begin\nscan --limit 1\nrollback"} {
+		received.Store(0)
+		require.NoError(t, s.RunPipe(t.Context(), strings.NewReader(script)))
+		assert.EqualValues(t, 2, received.Load()/valueBytes, script)
 	}
 }
 

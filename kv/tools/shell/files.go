@@ -12,6 +12,7 @@ import (
 	"io"
 	"iter"
 	"os"
+	"syscall"
 
 	"tinykv/internal/sys/atomicfile"
 	"tinykv/internal/sys/tilde"
@@ -79,21 +80,33 @@ func interruptibleReader(ctx context.Context, r io.Reader) io.ReadCloser {
 // create passes write a writer for a file or for standard output. A regular file is replaced only
 // once write has succeeded, so a failed export can't destroy an earlier one or pass for a whole
 // one.
-func (s *Shell) create(path string, write func(io.Writer) error) error {
+func (s *Shell) create(ctx context.Context, path string, write func(io.Writer) error) error {
 	if s.isOutput(path) {
 		return write(s.opts.Out)
 	}
 	if err := s.checkPath(path); err != nil {
 		return err
 	}
+	stop := context.AfterFunc(ctx, func() { releaseWriter(path) })
 	file, err := atomicfile.Replace(path, 0o600)
+	stop()
 	if err != nil {
 		return err
 	}
-	if err := write(file); err != nil {
+	if err = ctx.Err(); err == nil {
+		err = write(file)
+	}
+	if err != nil {
 		return errors.Join(err, file.Discard())
 	}
 	return file.Commit()
+}
+
+// releaseWriter ends the wait for a reader if path is a named pipe that is being opened.
+func releaseWriter(path string) {
+	if reader, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil {
+		_ = reader.Close() // nothing was read
+	}
 }
 
 // isOutput reports whether path means the shell's own output, which must then hold only the data.

@@ -4,6 +4,7 @@
 package shell
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -33,10 +34,11 @@ func (s *Shell) commandLineHint(name string, keys [][]byte, flags []string) stri
 	program := s.opts.Invocation
 	var args []string
 	for _, key := range keys {
-		arg := wording.Escape(strings.ReplaceAll(string(key), `\`, `\x5c`))
-		if strings.HasPrefix(arg, "--") {
-			arg = `\x2d` + arg[1:]
+		arg := strings.ReplaceAll(string(key), `\`, `\x5c`)
+		if LooksLikeFlag(arg) && key[0] != '\\' { // an argument that begins with an escape is data
+			arg = fmt.Sprintf(`\x%02x`, arg[0]) + arg[1:]
 		}
+		arg = wording.Escape(arg)
 		if arg != string(key) && !s.opts.Escapes {
 			program = append(slices.Clone(s.opts.Invocation), "--escapes")
 		}

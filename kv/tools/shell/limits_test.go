@@ -31,7 +31,8 @@ func TestLineAboveTheLimitIsNamed(t *testing.T) {
 	err := newMemoryCluster().shell(&out, &out, textOutput).RunPipe(t.Context(), strings.NewReader(input))
 	assert.EqualError(t, err, "stopped at line 2: the line is longer than 64 MiB")
 	_, err = runArgs(t, newMemoryCluster(), input, "import", "-")
-	assert.EqualError(t, err, "input line 2: the line is longer than 64 MiB; nothing was written")
+	assert.EqualError(t, err, "input line 2: the line is longer than 64 MiB: put each pair on a line of its own; "+
+		"nothing was written")
 }
 
 func TestLineHasAtMostAMillionWords(t *testing.T) {

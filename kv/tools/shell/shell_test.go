@@ -4,6 +4,7 @@ package shell
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -67,7 +68,9 @@ func (m *memoryCluster) shell(out, errs *bytes.Buffer, asJSON bool) *Shell {
 	})
 }
 
-func (m *memoryCluster) Begin(context.Context) (*client.Txn, error) { return nil, m.failed }
+func (m *memoryCluster) Begin(context.Context) (*client.Txn, error) {
+	return nil, cmp.Or(m.failed, errors.New("the fake has no transactions"))
+}
 
 func (m *memoryCluster) Records(context.Context, []byte) (client.KeyRecords, error) {
 	return client.KeyRecords{}, m.failed

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 
 	"tinykv/kv/client"
 	"tinykv/kv/node"
@@ -34,6 +35,16 @@ func withoutTimes(session string) string {
 // shell has its own client, and they all write to out.
 func newTransactionShells(t *testing.T, out *bytes.Buffer, prompts ...string) map[string]*Shell {
 	t.Helper()
+	n := startNode(t)
+	shells := map[string]*Shell{}
+	for _, prompt := range prompts {
+		shells[prompt] = shellOn(t, n, out)
+	}
+	return shells
+}
+
+func startNode(t *testing.T) *node.Node {
+	t.Helper()
 	const anyPort = "127.0.0.1:0"
 	n, err := node.Start(t.Context(), node.Config{
 		DataDir:       filepath.Join(t.TempDir(), "data"),
@@ -43,20 +54,22 @@ func newTransactionShells(t *testing.T, out *bytes.Buffer, prompts ...string) ma
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = n.Close(t.Context()) })
-	shells := map[string]*Shell{}
-	for _, prompt := range prompts {
-		c, err := client.New(client.Options{Scheduler: []string{n.SchedulerAddr()}, Connections: 1})
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = c.Close() })
-		shells[prompt] = New(Options{
-			KV:           func(cf string) KV { return c.Raw().CF(cf) },
-			Transactions: c,
-			Out:          out,
-			Err:          out,
-			Files:        true,
-		})
-	}
-	return shells
+	return n
+}
+
+// shellOn returns a shell with its own client.
+func shellOn(t *testing.T, n *node.Node, out *bytes.Buffer, dial ...grpc.DialOption) *Shell {
+	t.Helper()
+	c, err := client.New(client.Options{Scheduler: []string{n.SchedulerAddr()}, Connections: 1, DialOptions: dial})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return New(Options{
+		KV:           func(cf string) KV { return c.Raw().CF(cf) },
+		Transactions: c,
+		Out:          out,
+		Err:          out,
+		Files:        true,
+	})
 }
 
 // typeIn runs a line as if typed at a prompt and appends what the terminal shows.

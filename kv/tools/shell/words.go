@@ -173,7 +173,7 @@ func truncate(b []byte) string {
 func Quote(b []byte) string {
 	text := string(b)
 	escaped := wording.Escape(text)
-	startsLikeSyntax := text == "" || strings.ContainsAny(text[:1], `#'"`) || strings.HasPrefix(text, "--")
+	startsLikeSyntax := text == "" || strings.ContainsAny(text[:1], `#'"`) || LooksLikeFlag(text)
 	switch {
 	case !startsLikeSyntax && !strings.ContainsAny(text, ` \`):
 		return escaped

@@ -79,6 +79,7 @@ func TestQuoteRoundTrips(t *testing.T) {
 		`\x41`:         `'\x41'`,
 		"#a":           `"#a"`,
 		"--keys":       `"--keys"`,
+		"-keys":        `"-keys"`,
 		"ü":            `ü`,
 		"张三":           `张三`,
 		"张\xe4\xb8":    `张\xe4\xb8`,
@@ -109,7 +110,7 @@ func checkRoundTrip(t *testing.T, text string) {
 	require.NoError(t, err, "%q is shown as %s", text, shown)
 	require.Len(t, words, 3, "%q is shown as %s", text, shown)
 	assert.Equal(t, text, words[1].Text, "%q is shown as %s", text, shown)
-	if strings.HasPrefix(text, "--") {
+	if LooksLikeFlag(text) {
 		assert.True(t, words[1].Quoted, "%q is shown as %s, which would be parsed as a flag", text, shown)
 	}
 	isInvisible := func(r rune) bool { return r == utf8.RuneError || !unicode.IsPrint(r) }
