@@ -45,8 +45,8 @@ type Writer interface {
 // ErrInvalidName reports a name that can't be used for a snapshot file.
 var ErrInvalidName = errors.New("snapshot: invalid file name: use up to 128 characters from a-z, 0-9 and -")
 
-// maxNameBytes limits the length of a name. Even with tempSuffix, a name stays below file system
-// limits.
+// maxNameBytes limits the length of a name. Even with a temporary file's suffix, a name stays below
+// file system limits.
 const maxNameBytes = 128
 
 // checkName restricts names to letters, digits and dashes, so they can't escape the directory or
