@@ -1,118 +1,161 @@
-// Building and removing ordered entries. Both happen after the command that creates or drops the
-// index has committed, in transactions of their own. If one of them fails, the command still
-// succeeds, because ordered entries affect only the speed of a query.
+// Building and removing the entries of an index, in batches. A build's progress is stored with the
+// index, so any front can continue it.
+//
+// Once an index is in the catalog, writes maintain its ordered entries, and the build adds those of
+// the older documents. A unique index can't check a value until it is complete, so an insert or an
+// update first helps to finish its build.
 
 package main
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"errors"
+	"log"
+	"math"
 	"slices"
-
-	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"tinykv/kv/client"
 )
 
-// removalBatch is the number of entries that one transaction removes. They fit in it even if their
-// keys have the maximum length.
-const removalBatch = 10_000
+// batchSize is the number of documents or entries that one step works on.
+const batchSize = 1000
 
-// followUp builds or removes the ordered entries for a command that has committed. If that fails,
-// it returns a note for the reply.
-func (s *server) followUp(ctx context.Context, command bson.D) (note bson.D) {
-	switch command[0].Key {
-	case "createIndexes":
-		for _, spec := range field(command, "indexes").(bson.A) {
-			name := compileIndex(spec.(bson.D)).name
-			build := func(r *request) error { return r.buildOrdered(r.collection(r.name), name) }
-			if err := s.runStep(ctx, command, build); err != nil {
-				note = document("note", fmt.Sprintf("queries may have to scan instead of using %s: %v", name, err))
-			}
-		}
-	case "dropIndexes", "drop", "dropDatabase":
-		if err := s.removeDropped(ctx, command); err != nil {
-			note = document("note", fmt.Sprintf("some index entries remain until the next drop: %v", err))
-		}
-	}
-	return note
-}
-
-// runStep runs step in a new transaction, on behalf of a valid command.
-func (s *server) runStep(ctx context.Context, command bson.D, step func(*request) error) error {
-	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
-	defer cancel()
-	return s.client.Run(ctx, func(txn *client.Txn) error {
-		return step(s.newRequest(ctx, txn, guardOf(command, 0), command))
-	})
-}
-
-// buildOrdered gives the named index its ordered entries, unless it already has them.
-func (r *request) buildOrdered(c collection, name string) error {
-	indexes, err := r.readIndexes(c)
-	i := slices.IndexFunc(indexes, func(x index) bool { return x.name == name && !x.ordered && x.unsupported == nil })
-	if i < 0 {
-		return err
-	}
-	indexes[i] = compileIndex(withField(indexes[i].spec, hasOrderedEntries, true))
-	// A dropped index of the same name may have left entries.
-	if err := r.deleteAll(startingWith(c.orderedPrefix(name))); err != nil {
-		return err
-	}
-	for found, err := range r.allDocuments(c) {
-		if err == nil {
-			err = r.reorder(c, indexes[i:i+1], nil, found.doc)
-		}
-		if err != nil {
+// step runs f in a transaction of its own. If that takes too much space or time, step tries again
+// with a smaller size.
+func (s *server) step(ctx context.Context, f func(r *request, size int)) error {
+	for size := batchSize; ; size /= 10 {
+		limited, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
+		err := s.transact(limited, client.RunOptions{}, func(r *request) { f(r, size) })
+		tooMuch := errors.Is(err, client.ErrTxnTooLarge) || limited.Err() != nil
+		cancel()
+		if err == nil || !tooMuch || size == 1 {
 			return err
 		}
 	}
-	// The guards are locked last, so entries that don't fit in a transaction delay no writer.
-	if err := r.excludeWriters(); err != nil {
-		return err
-	}
-	return r.writeIndexes(c, indexes)
 }
 
-// removeDropped deletes the ordered entries of the indexes that a command has dropped.
-func (s *server) removeDropped(ctx context.Context, command bson.D) error {
-	var collections []collection
-	err := s.runStep(ctx, command, func(r *request) (err error) {
-		collections, err = r.targets()
-		return err
+// build finishes the build of an index. It fails with duplicateKey only if the index is gone.
+func (s *server) build(ctx context.Context, x index) error {
+	for x.isBuilding() {
+		if err := s.buildStep(ctx, &x); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// buildStep builds one batch and updates x.next. As in MongoDB, it drops a new index if the
+// documents have duplicates. Any other failure leaves the index unbuilt.
+func (s *server) buildStep(ctx context.Context, x *index) error {
+	c := x.collection
+	var dropped error // why the index is gone
+	err := s.step(ctx, func(r *request, size int) {
+		indexes := r.currentIndexes(c)
+		i := slices.IndexFunc(indexes, func(other index) bool { return other.id == x.id })
+		if dropped = nil; i < 0 {
+			dropped = duplicateKey.errorf("E11000 the index %s has duplicates, or was dropped during its build", x.name)
+			return
+		}
+		if indexes[i].isBuilding() {
+			r.addEntries(&indexes[i], size)
+			r.writeIndexes(c, indexes)
+		}
+		if failure, _ := r.err.(*commandError); failure != nil && failure.code == duplicateKey && indexes[i].isNew {
+			dropped = r.takeFailure()
+			r.changeIndexes(c, slices.Delete(indexes, i, i+1), len(indexes))
+			return
+		}
+		x.next = indexes[i].next
 	})
-	for _, c := range collections {
-		for more := true; more && err == nil; {
-			err = s.runStep(ctx, command, func(r *request) (err error) {
-				more, err = r.removeOrdered(c)
-				return err
-			})
-		}
+	switch {
+	case err != nil:
+		return cannotCreateIndex.errorf("the index %s on %s isn't built yet (%v). If it is unique, inserts and "+
+			"updates fail until it is: delete the documents at fault, or drop the index", x.name, c.namespace(), err)
+	case dropped != nil:
+		return cmp.Or(s.removeDropped(ctx, c), dropped)
 	}
-	return err
+	return nil
 }
 
-// removeOrdered deletes a batch of ordered entries whose index has been dropped. It reports whether
-// it found any.
-func (r *request) removeOrdered(c collection) (found bool, _ error) {
-	names, err := r.names(c.allOrderedPrefix())
-	if err != nil || len(names) == 0 {
-		return false, err
+// addEntries writes the entries of the next size documents, and advances x.next. It writes nothing
+// if it finds a duplicate.
+func (r *request) addEntries(x *index, size int) {
+	c := x.collection
+	batch := &cursor{collection: c, filter: r.filter(nil), limit: math.MaxInt64}
+	batch.filter.start = x.next
+	r.fill(batch, int64(size))
+	built := *x
+	built.next = ""
+	revisions := make([]revision, len(batch.ready))
+	for i, found := range batch.ready {
+		revisions[i].changed = found.doc
+		r.lockAtCommit(c.key(idOf(found.doc))) // a concurrent write would leave entries for the old values
 	}
-	// The guard makes this transaction conflict with one that builds an index of the same name.
-	indexes, err := r.beginWrite(c)
+	r.reindex(c, []index{built}, revisions)
+	if x.next = batch.filter.start; batch.limit == 0 && r.err == nil {
+		x.next, x.isNew = "", false
+	}
+}
+
+// removeDropped deletes the entries that belong to none of the collections' indexes. An id is never
+// reused, so such entries only take up space.
+func (s *server) removeDropped(ctx context.Context, collections ...collection) error {
+	for _, c := range collections {
+		var spans []span
+		err := s.step(ctx, func(r *request, _ int) { spans = r.droppedEntries(c) })
+		for len(spans) > 0 && err == nil {
+			var deleted []string
+			err = s.step(ctx, func(r *request, size int) { deleted = r.deleteKeys(spans[0], size) })
+			if len(deleted) == 0 {
+				spans = spans[1:]
+			} else {
+				spans[0].start = deleted[len(deleted)-1]
+			}
+		}
+		if err != nil {
+			return internalError.errorf("the drop has succeeded, but its entries remain until the next drop: %v", err)
+		}
+	}
+	return nil
+}
+
+// droppedEntries returns a span for each kind of entry that a dropped index has left.
+func (r *request) droppedEntries(c collection) (spans []span) {
+	for _, prefix := range []string{string(c) + uniqueTag, string(c) + orderedTag} {
+		for _, id := range r.names(prefix) {
+			if !slices.ContainsFunc(r.currentIndexes(c), func(x index) bool { return x.id == id }) {
+				spans = append(spans, span{prefix + id + "\x00", prefix + id + "\x01"})
+			}
+		}
+	}
+	return spans
+}
+
+// Rebuild implements front.Server. It builds every index anew from the documents. An index that
+// can't be built doesn't keep the front from starting, because the repair needs a front.
+func (s *server) Rebuild(ctx context.Context) error {
+	collections, err := s.allCollections(ctx)
 	if err != nil {
-		return false, err
+		return err
 	}
-	for _, name := range names {
-		if slices.ContainsFunc(indexes, func(x index) bool { return x.name == name && x.ordered }) {
-			continue
+	for _, c := range collections {
+		var indexes []index
+		err := s.step(ctx, func(r *request, _ int) {
+			indexes = r.currentIndexes(c)
+			r.changeIndexes(c, indexes, 0)
+		})
+		if err != nil {
+			return err
 		}
-		pairs, err := r.txn.Scan(r.ctx, startingWith(c.orderedPrefix(name)).options(ascending), removalBatch)
-		for i := 0; i < len(pairs) && err == nil; i++ {
-			err = r.txn.Delete(pairs[i].Key)
+		for _, x := range indexes {
+			if err := s.build(ctx, x); err != nil {
+				log.Print(err)
+			}
 		}
-		return true, err
+		if err := s.removeDropped(ctx, c); err != nil {
+			return err
+		}
 	}
-	return false, nil
+	return nil
 }

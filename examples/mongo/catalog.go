@@ -1,330 +1,187 @@
-// Commands that change a collection as a whole: its indexes, or its existence.
-//
-// A write reads the collection's indexes from its snapshot, so it would miss an index that is being
-// created, and the new index would miss the write. That is write skew. Locking the list of indexes
-// would prevent it, but would also make all writes conflict with each other. So each database has
-// many guards, which are keys that are only ever locked. A write locks one of them, and the
-// commands in this file lock them all.
+// The catalog: each collection's list of indexes, and the commands that change a collection as a
+// whole.
 
 package main
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-
-	"tinykv/kv/client"
 )
 
-const (
-	// guardCount is the number of guards in a database. Two concurrent writers share a guard, and
-	// so conflict needlessly, with a probability of 1/guardCount.
-	guardCount = 1021
-	// maxIndexes is MongoDB's limit for a collection, not counting the index on _id.
-	maxIndexes = 63
-)
+// maxIndexes is MongoDB's limit for a collection, not counting the index on _id.
+const maxIndexes = 63
 
 // idIndex describes the index that every collection has. Its entries are the documents' own keys.
 var idIndex = compileIndex(document("v", 2, "key", document("_id", int32(1)), "name", "_id_"))
 
-// guardOf returns the guard for a command. A session runs one transaction at a time, so it always
-// uses the same guard and conflicts with few other sessions. After a failed commit, it moves to the
-// next guard.
-func guardOf(command bson.D, failedCommits uint32) uint32 {
-	return crc32.ChecksumIEEE([]byte(sortKey(field(command, "lsid")))) + failedCommits
+// currentIndexes returns a collection's indexes, except idIndex. A request reads them only once,
+// together with its guard's registration, so it must not write to several collections.
+func (r *request) currentIndexes(c collection) (indexes []index) {
+	if r.indexes != nil {
+		return *r.indexes
+	}
+	values := r.get(c.indexesKey(), c.numberedKey(registrationTag, r.guard))
+	for rest := values[0]; len(rest) > 0 && r.err == nil; {
+		var record bson.D
+		record, rest, r.err = cutDocument(rest)
+		indexes = append(indexes, decodeIndex(c, record))
+	}
+	if r.err == nil { // otherwise nothing was read, and the next statement may still need the indexes
+		r.indexes, r.registered = &indexes, values[1] != nil
+	}
+	return indexes
 }
 
-func (r *request) guardKey(guard uint32) []byte {
-	return fmt.Appendf(nil, "%s%s\x00%s%d", keyPrefix, r.db, afterAll, guard%guardCount)
-}
-
-// excludeWriters locks all guards of the database. If any has been used since the snapshot, Run
-// retries the command and holds the guards before it takes the next snapshot.
-func (r *request) excludeWriters() error {
-	if r.owner != nil {
-		return notInTransaction.errorf("%s can't be used in a transaction", r.name)
+// decodeIndex parses a record from writeIndexes. Layout 1 stored a specification with two flags
+// instead. Such an index counts as unbuilt.
+func decodeIndex(c collection, record bson.D) (x index) {
+	args := newArguments(record)
+	if spec, isRecord := field(record, "spec").(bson.D); isRecord {
+		x = compileIndex(spec)
+		x.id, x.isNew = required[string](args, "id"), required[bool](args, "new")
+		x.next = string(required[bson.Binary](args, "next").Data)
+	} else {
+		args.ignore("hasOrderedEntries", "buildFailed")
+		x = compileIndex(args.left)
+		x.id, x.next = "$"+x.name, allValues.start
 	}
-	guards := make([][]byte, guardCount)
-	for i := range guards {
-		guards[i] = r.guardKey(uint32(i))
-	}
-	if _, err := r.txn.BatchGet(r.ctx, guards); err != nil { // LockKeys checks only keys that were read
-		return err
-	}
-	return r.txn.LockKeys(r.ctx, guards...)
-}
-
-// readIndexes returns a collection's indexes, except idIndex.
-func (r *request) readIndexes(c collection) (indexes []index, _ error) {
-	values, err := r.txn.BatchGet(r.ctx, [][]byte{c.indexesKey()})
-	if err != nil {
-		return nil, err
-	}
-	for rest := values[0]; len(rest) > 0; {
-		var spec bson.D
-		if spec, rest, err = cutDocument(rest); err != nil {
-			return nil, err
-		}
-		indexes = append(indexes, compileIndex(spec))
-	}
-	return indexes, nil
+	x.collection = c
+	return x
 }
 
 // writeIndexes replaces a collection's list of indexes.
-func (r *request) writeIndexes(c collection, indexes []index) error {
-	if len(indexes) == 0 {
-		return r.txn.Delete(c.indexesKey())
-	}
+func (r *request) writeIndexes(c collection, indexes []index) {
 	var value []byte
 	for _, x := range indexes {
-		spec, err := bson.Marshal(x.spec)
-		if err != nil {
-			return err
-		}
-		value = append(value, spec...)
+		record, err := bson.Marshal(document("spec", x.spec, "id", x.id, "new", x.isNew, "next", []byte(x.next)))
+		r.fail(err)
+		value = append(value, record...)
 	}
-	return r.txn.Set(c.indexesKey(), value)
+	r.set(c.indexesKey(), value)
 }
 
-// currentIndexes is like readIndexes, but reads only once for a command that doesn't change them.
-func (r *request) currentIndexes(c collection) ([]index, error) {
-	if r.indexes == nil {
-		indexes, err := r.readIndexes(c)
-		if err != nil {
-			return nil, err
-		}
-		r.indexes = &indexes
+// changeIndexes is like writeIndexes, for a change that concurrent writes must not miss. It gives
+// the indexes from position unbuilt on a new id, so their builds start without any entries.
+func (r *request) changeIndexes(c collection, indexes []index, unbuilt int) {
+	for i := unbuilt; i < len(indexes); i++ {
+		x := &indexes[i]
+		x.collection, x.id = c, fmt.Sprintf("$%x.%d", r.txn.StartTS(), i)
+		x.next = allValues.start
 	}
-	return *r.indexes, nil
+	r.excludeWriters(c)
+	r.writeIndexes(c, indexes)
 }
 
-// beginWrite returns the indexes that a write to a collection must maintain.
-func (r *request) beginWrite(c collection) ([]index, error) {
-	indexes, err := r.currentIndexes(c)
-	if err != nil {
-		return nil, err
-	}
-	return indexes, r.txn.LockAtCommit(r.guardKey(r.guard))
-}
-
-// beginPut is like beginWrite, for a write that could create a duplicate. It fails if the
-// collection has a unique index that the front doesn't support.
-func (r *request) beginPut(c collection) ([]index, error) {
-	indexes, err := r.beginWrite(c)
-	for _, x := range indexes {
-		if x.unsupported != nil {
-			return nil, notImplemented.errorf("%s can't enforce its unique index %s (%v): drop that index",
-				c.namespace(), x.name, x.unsupported)
-		}
-	}
-	return indexes, err
-}
-
-// createIndexes runs the "createIndexes" command. followUp then builds the ordered entries.
+// createIndexes runs the "createIndexes" command. It records the indexes, and builds them once that
+// has committed.
 //
-// Libraries such as mongoose ignore this command's errors. So if a unique index is not supported,
-// the command fails but still records the index. Inserts and updates then fail too, instead of
-// accepting duplicates. The same holds for an index that can't be built: see recordFailedBuild.
-func createIndexes(r *request) (bson.D, error) {
+// Libraries such as mongoose ignore this command's errors. So if a unique or TTL index is not
+// supported, the command fails but still records the index. Inserts and updates then fail too,
+// instead of accepting duplicates or documents that never expire.
+func createIndexes(r *request) bson.D {
 	c := r.collection(r.name)
 	r.ignore("commitQuorum")
-	failed := r.take(buildFailed) == true
-	specs, _, err := r.statements("indexes")
-	if err != nil {
-		return nil, err
-	}
-	old, err := r.readIndexes(c)
-	if err != nil {
-		return nil, err
-	}
-
-	// An index whose build has failed gets another try.
-	old = slices.DeleteFunc(old, func(x index) bool {
-		hasName := func(spec bson.D) bool { return field(spec, "name") == x.name }
-		return field(x.spec, buildFailed) == true && slices.ContainsFunc(specs, hasName)
-	})
+	specs, _ := r.statements("indexes")
+	old := r.currentIndexes(c)
 	indexes := slices.Clone(old)
-	isIgnored := func(e bson.E) bool { return e.Key == "background" || e.Key == hasOrderedEntries }
 	var refusal error
 	for _, spec := range specs {
-		x := compileIndex(slices.DeleteFunc(slices.Clone(spec), isIgnored))
+		x := compileIndex(withField(spec, "background", missing{}))
+		x.isNew = true
 		refusal = cmp.Or(refusal, x.unsupported)
 		i := slices.IndexFunc(indexes, func(other index) bool { return other.name == x.name })
 		switch {
-		case !isName(x.name) || x.name == "*" || len(x.key) == 0:
-			return nil, cannotCreateIndex.errorf("an index needs a key and a valid name")
-		case !x.unique && (failed || x.unsupported != nil), sortKey(x.key) == sortKey(idIndex.key):
+		case x.name == "" || x.name == "*" || len(x.key) == 0:
+			r.fail(cannotCreateIndex.errorf("an index needs a key and a valid name"))
+		case x.unsupported != nil && !x.unique && !x.expires, sortKey(x.key) == sortKey(idIndex.key):
 		case x.name == idIndex.name, i >= 0 && !x.equal(indexes[i]):
-			return nil, indexKeySpecsConflict.errorf("a different index is named %.100s: drop it first", x.name)
+			r.fail(indexKeySpecsConflict.errorf("a different index is named %.100s: drop it first", x.name))
 		case i < 0 && len(indexes) == maxIndexes:
-			return nil, cannotCreateIndex.errorf("a collection may have at most %d indexes", maxIndexes+1)
-		case i < 0 && failed:
-			indexes = append(indexes, compileIndex(withField(x.spec, buildFailed, true)))
+			r.fail(cannotCreateIndex.errorf("a collection may have at most %d indexes", maxIndexes+1))
 		case i < 0:
 			indexes = append(indexes, x)
 		}
 	}
-	if added := indexes[len(old):]; len(added) > 0 {
-		if err := r.excludeWriters(); err != nil {
-			return nil, err
-		}
-		if err := cmp.Or(r.fillIndexes(c, added), r.writeIndexes(c, indexes)); err != nil {
-			return nil, err
-		}
+	if len(indexes) > len(old) {
+		r.changeIndexes(c, indexes, len(old))
 	}
-	if refusal != nil {
-		return errorReply(refusal), nil // returning the error would roll the transaction back
+	r.afterCommit = func(ctx context.Context) error {
+		for _, x := range indexes {
+			if slices.ContainsFunc(specs, func(spec bson.D) bool { return field(spec, "name") == x.name }) {
+				refusal = cmp.Or(refusal, r.server.build(ctx, x))
+			}
+		}
+		return refusal
 	}
-	return document("numIndexesBefore", len(old)+1, "numIndexesAfter", len(indexes)+1), nil
+	return document("numIndexesBefore", len(old)+1, "numIndexesAfter", len(indexes)+1)
 }
 
-// recordFailedBuild records the unique indexes of a createIndexes command that has failed with err,
-// for example because the collection is too large. If the collection has duplicates, MongoDB
-// records no index either. It returns the error for the client.
-func (s *server) recordFailedBuild(ctx context.Context, command bson.D, err error) error {
-	if translate(err).code == duplicateKey {
-		return err
-	}
-	ctx = context.WithoutCancel(ctx) // the build may have used up the time; Run sets a new deadline
-	var reply bson.D
-	recordErr := s.client.Run(ctx, func(txn *client.Txn) (err error) {
-		reply, err = s.run(ctx, txn, 0, withField(command, buildFailed, true))
-		return err
-	})
-	if recordErr != nil {
-		return errors.Join(err, recordErr)
-	}
-	if field(reply, "numIndexesAfter") == field(reply, "numIndexesBefore") {
-		return err // no index is unique, or the command took effect after all
-	}
-	return translate(err).code.errorf("the build failed, so a unique index blocks writes until you drop it: %v", err)
-}
-
-// fillIndexes writes the unique entries of a collection's documents in new indexes.
-func (r *request) fillIndexes(c collection, indexes []index) error {
-	if !slices.ContainsFunc(indexes, func(x index) bool { return x.unique && x.unsupported == nil }) {
+// create has nothing to do, because a collection is created by its first document or index. It
+// supports no options. mongoose hides that error too, and then skips the collection's indexes, so
+// create records the options as an unsupported index.
+func create(r *request) bson.D {
+	c := r.collection(r.name)
+	options := slices.DeleteFunc(r.left, func(e bson.E) bool { return e.Value == false })
+	if len(options) == 0 {
 		return nil
 	}
-	owned := owners{}
-	for found, err := range r.allDocuments(c) {
-		if err != nil {
-			return err
-		}
-		entries, err := c.entries(indexes, found.doc, 0)
-		if err != nil {
-			return err
-		}
-		if err := owned.claim(c, entries); err != nil {
-			return err
-		}
-		if err := r.setEntries(entries); err != nil {
-			return err
-		}
+	if r.exists(c) {
+		r.fail(namespaceExists.errorf("%s already exists", c.namespace()))
 	}
+	x := compileIndex(append(document("name", "collection_options", "key", document("$options", 1)), options...))
+	r.changeIndexes(c, []index{x}, 0)
+	r.afterCommit = func(context.Context) error { return x.unsupported }
 	return nil
 }
 
-func listIndexes(r *request) (bson.D, error) {
+func listIndexes(r *request) bson.D {
 	c := r.collection(r.name)
 	r.ignore("cursor")
-	if err := r.check(); err != nil {
-		return nil, err
-	}
-	indexes, err := r.readIndexes(c)
+	r.check()
 	specs := bson.A{idIndex.spec}
-	for _, x := range indexes {
-		specs = append(specs, withField(x.spec, hasOrderedEntries, missing{}))
+	for _, x := range r.currentIndexes(c) {
+		specs = append(specs, x.spec)
 	}
-	return cursorReply(0, c.namespace(), "firstBatch", specs), err
+	return cursorReply(0, c.namespace(), "firstBatch", specs)
 }
 
 // dropIndexes runs the "dropIndexes" command. Its "index" field is a name, a key, or "*" for all
-// indexes. followUp then removes the ordered entries.
-func dropIndexes(r *request) (bson.D, error) {
+// indexes.
+func dropIndexes(r *request) bson.D {
 	c := r.collection(r.name)
 	which := r.take("index")
-	if err := r.check(); err != nil {
-		return nil, err
-	}
-	if err := r.excludeWriters(); err != nil {
-		return nil, err
-	}
-	old, err := r.readIndexes(c)
-	if err != nil {
-		return nil, err
-	}
-	var kept []index
-	for _, x := range old {
-		if which != "*" && which != x.name && sortKey(which) != sortKey(x.key) {
-			kept = append(kept, x)
-		} else if err := r.deleteAll(c.entryKeys(x.name)); err != nil {
-			return nil, err
-		}
-	}
+	r.check()
+	old := r.currentIndexes(c)
+	kept := slices.DeleteFunc(slices.Clone(old), func(x index) bool {
+		return which == "*" || which == x.name || sortKey(which) == sortKey(x.key)
+	})
 	if len(kept) == len(old) && which != "*" {
-		return nil, indexNotFound.errorf("there is no such index, or it can't be dropped: %.100s", fmt.Sprint(which))
+		r.fail(indexNotFound.errorf("there is no such index, or it can't be dropped: %.100s", fmt.Sprint(which)))
 	}
-	return document("nIndexesWas", len(old)+1), r.writeIndexes(c, kept)
-}
-
-// create only checks its arguments, because a collection is created by its first document or index.
-func create(r *request) (bson.D, error) {
-	r.collection(r.name)
-	return nil, r.check()
+	r.changeIndexes(c, kept, len(kept))
+	r.afterCommit = func(ctx context.Context) error { return r.server.removeDropped(ctx, c) }
+	return document("nIndexesWas", len(old)+1)
 }
 
 // drop runs the "drop" (one collection) and "dropDatabase" commands. It deletes the documents and
-// indexes in a single transaction. followUp then removes the ordered entries.
-func drop(r *request) (bson.D, error) {
-	collections, err := r.targets()
-	if err := cmp.Or(r.check(), err); err != nil {
-		return nil, err
+// the lists of indexes in a single transaction.
+func drop(r *request) bson.D {
+	var collections []collection
+	if r.name == "drop" {
+		collections = append(collections, r.collection(r.name))
+	} else {
+		r.ignore(r.name)
+		collections = r.collections(r.db)
 	}
-	if err := r.excludeWriters(); err != nil {
-		return nil, err
-	}
+	r.check()
 	for _, c := range collections {
-		if err := r.deleteAll(span{string(c), c.allOrderedPrefix()}); err != nil {
-			return nil, err
-		}
+		r.changeIndexes(c, nil, 0)
+		r.deleteKeys(startingWith(string(c)), maxTransactionKeys)
 	}
-	return nil, nil
-}
-
-// targets returns the collection that a command names or, for dropDatabase, all collections.
-func (r *request) targets() (collections []collection, _ error) {
-	if r.name != "dropDatabase" {
-		return []collection{r.collection(r.name)}, nil
-	}
-	r.ignore(r.name)
-	prefix := keyPrefix + r.db + "\x00"
-	names, err := r.names(prefix)
-	for _, name := range names {
-		collections = append(collections, collection(prefix+name+"\x00"))
-	}
-	return collections, err
-}
-
-// deleteAll deletes the keys in a span. It locks them, because a key written between the start of
-// this attempt and its snapshot would otherwise be a conflict, and a busy collection always has
-// such a key.
-func (r *request) deleteAll(s span) error {
-	keys := s.options(ascending)
-	keys.KeyOnly = true
-	var deleted [][]byte
-	for pair, err := range r.txn.All(r.ctx, keys) {
-		if err == nil {
-			err = r.txn.Delete(pair.Key)
-		}
-		if err != nil {
-			return err
-		}
-		deleted = append(deleted, pair.Key)
-	}
-	return r.txn.LockKeys(r.ctx, deleted...)
+	r.afterCommit = func(ctx context.Context) error { return r.server.removeDropped(ctx, collections...) }
+	return nil
 }

@@ -31,20 +31,17 @@ func (f *filter) addRegex(path string, re bson.Regex) {
 
 // uniteCandidates sets a filter's candidates to those of its alternatives, unless they have too
 // many: limit more than their allowance. Each alternative keeps its own for a later try.
-func (r *request) uniteCandidates(c collection, f *filter, list alternatives, limit int) error {
+func (r *request) uniteCandidates(c collection, f *filter, list alternatives, limit int) {
 	var ids []string
 	most := limit + list.allowance()
 	for i := range list {
-		if _, err := r.findCandidates(c, &list[i], ascending, limit); err != nil || !list[i].hasCandidates {
-			return err
-		}
+		r.findCandidates(c, &list[i], ascending, limit)
 		ids = append(ids, list[i].candidates...)
-		if len(ids) > most {
-			return nil
+		if !list[i].hasCandidates || len(ids) > most {
+			return
 		}
 	}
 	f.setCandidates(ids)
-	return nil
 }
 
 // allowance is the number of candidates that are in proportion to the request: a few for each

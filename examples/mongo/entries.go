@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"tinykv/examples/internal/front"
 )
 
 const (
@@ -29,7 +31,7 @@ const (
 
 // multikeyRow is an additional row of the documents that have several values for the index's path
 // at position. Like overflowRow, it sorts before all rows of values.
-func multikeyRow(position int) string { return "\x01" + orderedInt(int64(position)) }
+func multikeyRow(position int) string { return "\x01" + front.OrderedInt(int64(position)) }
 
 // paths returns the paths that make up a row. A compound index's final _id is left out, because
 // the id follows the row anyway.
@@ -46,7 +48,8 @@ func (x index) paths() (paths []string) {
 // which a sort can order it. There is at least one. An array is represented by its elements.
 func keysAt(doc bson.D, path string) []string {
 	parts := strings.Split(path, ".")
-	keys, _ := leafKeys(doc, parts)
+	values, _ := indexedAt(doc, parts)
+	keys := sortKeys(values)
 	for _, value := range valuesAt(doc, parts) {
 		elements, isArray := value.(bson.A)
 		if !isArray {
@@ -90,34 +93,31 @@ func truncate(s string, bytes int) string { return s[:min(len(s), bytes)] }
 // orderedKeys returns the keys of a document's ordered entries in an index. A nil document has
 // none.
 func (c collection) orderedKeys(x index, doc bson.D) map[string]bool {
-	if doc == nil || !x.ordered {
+	if doc == nil || x.unsupported != nil {
 		return nil
 	}
 	keys := map[string]bool{}
-	prefix, id := c.orderedPrefix(x.name), sortKey(idOf(doc))
+	prefix, id := c.orderedPrefix(x.id), sortKey(idOf(doc))
 	for _, row := range x.rows(doc) {
 		keys[prefix+row+id] = true
 	}
 	return keys
 }
 
-// reorder writes the ordered entries that differ between two versions of a document. old is nil
-// for an insert, and changed is nil for a delete.
-func (r *request) reorder(c collection, indexes []index, old, changed bson.D) error {
-	for _, x := range indexes { // one at a time, because all the keys may far exceed a transaction
-		before, after := c.orderedKeys(x, old), c.orderedKeys(x, changed)
+// reorder writes the ordered entries that differ between two versions of a document.
+func (r *request) reorder(c collection, indexes []index, rev revision) {
+	// One index at a time, because all the keys may far exceed a transaction.
+	for i := 0; i < len(indexes) && r.err == nil; i++ {
+		before, after := c.orderedKeys(indexes[i], rev.old), c.orderedKeys(indexes[i], rev.changed)
 		for key := range before {
 			if after[key] {
 				delete(after, key)
-			} else if err := r.txn.Delete([]byte(key)); err != nil {
-				return err
+			} else {
+				r.set(key, nil)
 			}
 		}
 		for key := range after {
-			if err := r.txn.Set([]byte(key), []byte(sortKey(idOf(changed)))); err != nil {
-				return err
-			}
+			r.set(key, []byte(sortKey(idOf(rev.changed))))
 		}
 	}
-	return nil
 }

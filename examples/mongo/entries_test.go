@@ -1,9 +1,8 @@
-// Tests for ordered entries: they never change a result, and an index works without them.
+// Tests for ordered entries: they never change a result.
 
 package main
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -167,12 +166,15 @@ func TestGeneratedCommandsGetTheSameResultsWithIndexes(t *testing.T) {
 			}
 			compare(document("find", "c"))
 			compare(document("delete", "c", "deletes", bson.A{document("q", bson.D{}, "limit", 0)}))
-			assert.Zero(t, countKeys(t, s, testCollection.allOrderedPrefix()), "entries without a document")
+			assert.Zero(t, countKeys(t, s, orderedEntries), "entries without a document")
 		})
 	}
 }
 
-const testCollection = collection("mongo/test\x00c\x00")
+const (
+	testCollection = collection("mongo/test\x00c\x00")
+	orderedEntries = string(testCollection) + orderedTag
+)
 
 func countKeys(t *testing.T, s *server, prefix string) (n int) {
 	txn, err := s.client.Begin(t.Context())
@@ -193,55 +195,15 @@ func countWhere(t *testing.T, s *server, fields ...any) any {
 	return field(mustRun(t, s, document("count", "c", "query", document(fields...))), "n")
 }
 
-// withEarlierData returns a front whose collection was stored by a version without ordered entries.
-// It holds one document, a unique index x on email, and an index on team.
-func withEarlierData(t *testing.T) *server {
-	marshal := func(fields ...any) string {
-		raw, err := bson.Marshal(document(fields...))
-		require.NoError(t, err)
-		return string(raw)
-	}
-	hash := sha256.Sum256([]byte("dcemail\x00\x00a\x00\x00\x00"))
+func TestClientCannotClaimThatAnIndexIsBuilt(t *testing.T) {
 	s := newServer(testcluster.Start(t, 1).Client)
-	for key, value := range map[string]string{
-		"c1\x00\x00":                   marshal("_id", "1", "email", "a", "team", "red"),
-		"\xffex\x00" + string(hash[:]): "c1\x00\x00",
-		"\xffi": marshal("name", "x", "key", byEmail, "unique", true) +
-			marshal("name", "team", "key", document("team", 1)),
-	} {
-		set := func(txn *client.Txn) error { return txn.Set([]byte(string(testCollection)+key), []byte(value)) }
-		require.NoError(t, s.client.Run(t.Context(), set))
-	}
-	return s
-}
-
-func TestEarlierDataWorksBeforeAndAfterCreateIndexes(t *testing.T) {
-	s := withEarlierData(t)
-	check := func(red int) {
-		assert.Equal(t, red, countWhere(t, s, "team", "red"))
-		assert.Equal(t, 1, countWhere(t, s, "email", "a"))
-		assert.Equal(t, red, countWhere(t, s, "email", document("$gte", "a")))
-		assert.Contains(t, asJSON(run(t, s, "test", insertOf("email", "a"))), "E11000")
-	}
-	check(1)
-	mustRun(t, s, insertOf("email", "b", "team", "red"))
-	check(2)
-	mustRun(t, s, uniqueIndex(byEmail))
-	mustRun(t, s, plainIndex("team", document("team", 1)))
-	check(2)
-	assert.Equal(t, 4, countKeys(t, s, testCollection.allOrderedPrefix()))
-}
-
-func TestClientNeitherSetsNorSeesWhetherAnIndexHasEntries(t *testing.T) {
-	s := withEarlierData(t)
-	// BSON allows a field to be repeated.
-	mustRun(t, s, plainIndex("other", document("team", -1), hasOrderedEntries, true, hasOrderedEntries, true))
+	mustRun(t, s, insertOf("team", "red"))
+	assertError(t, run(t, s, "test", plainIndex("x", document("team", 1), "next", "")), notImplemented)
 	assert.Equal(t, 1, countWhere(t, s, "team", "red"))
-	assert.NotContains(t, asJSON(mustRun(t, s, document("listIndexes", "c"))), hasOrderedEntries)
 }
 
 // Each entry holds the id twice, so those of eight documents exceed the size of a transaction.
-func TestIndexThatIsTooLargeToBuildBlocksNothing(t *testing.T) {
+func TestIndexThatExceedsATransactionIsBuiltInParts(t *testing.T) {
 	s := newServer(testcluster.Start(t, 1).Client)
 	var tags bson.A
 	for i := range maxRows {
@@ -250,7 +212,8 @@ func TestIndexThatIsTooLargeToBuildBlocksNothing(t *testing.T) {
 	for i := range 8 {
 		mustRun(t, s, insertOf("_id", fmt.Sprintf("%7000d", i), "tags", tags))
 	}
-	assert.Contains(t, field(mustRun(t, s, plainIndex("x", document("tags", 1))), "note"), "have to scan")
+	mustRun(t, s, plainIndex("x", document("tags", 1)))
+	assert.Equal(t, 8*(maxRows+1), countKeys(t, s, orderedEntries), "each has a multikey row too")
 	mustRun(t, s, insertOf("tags", 5))
 	assert.Equal(t, 9, countWhere(t, s, "tags", 5))
 }
@@ -266,15 +229,16 @@ func TestWriteStopsComputingEntriesWhenItsTransactionIsFull(t *testing.T) {
 	}
 	var indexes []index
 	for i := range maxIndexes {
-		indexes = append(indexes, index{name: fmt.Sprint(i), key: document("tags", 1), ordered: true})
+		indexes = append(indexes, index{id: fmt.Sprint(i), key: document("tags", 1)})
 	}
 	doc := document("_id", strings.Repeat("i", 7000), "tags", tags)
 
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	err = (&request{txn: txn}).reorder(testCollection, indexes, nil, doc)
+	r := &request{arguments: &arguments{}, txn: txn}
+	r.reorder(testCollection, indexes, revision{changed: doc})
 	runtime.ReadMemStats(&after)
-	require.ErrorIs(t, err, client.ErrTxnTooLarge)
+	require.ErrorIs(t, r.err, client.ErrTxnTooLarge)
 	assert.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(600<<20))
 }
 
@@ -300,38 +264,21 @@ func TestDropRemovesMoreEntriesThanOneBatch(t *testing.T) {
 		document("dropIndexes", "c", "index", "x"), document("drop", "c"), document("dropDatabase", 1),
 	} {
 		mustRun(t, s, plainIndex("x", document("tags", 1)))
-		for countKeys(t, s, testCollection.allOrderedPrefix()) <= removalBatch {
+		for countKeys(t, s, orderedEntries) <= 2*batchSize {
 			mustRun(t, s, insertOf("tags", tags))
 		}
 		mustRun(t, s, command)
-		assert.Zero(t, countKeys(t, s, testCollection.allOrderedPrefix()), "%v", command)
+		assert.Zero(t, countKeys(t, s, orderedEntries), "%v", command)
 	}
-}
-
-func TestBuildReplacesTheEntriesThatADroppedIndexHasLeft(t *testing.T) {
-	s := withEarlierData(t)
-	leave := func(txn *client.Txn) error {
-		return txn.Set([]byte(testCollection.orderedPrefix("team")+sortKey("blue")+sortKey("2")), []byte(sortKey("2")))
-	}
-	require.NoError(t, s.client.Run(t.Context(), leave))
-	mustRun(t, s, plainIndex("team", document("team", 1)))
-	assert.Equal(t, 1, countKeys(t, s, testCollection.allOrderedPrefix()))
-}
-
-// The transaction's snapshot is older than the entries, so its insert has none.
-func TestInsertConflictsWithTheBuildOfOrderedEntries(t *testing.T) {
-	s := withEarlierData(t)
-	require.Equal(t, 1.0, field(s.handle(t.Context(), startWithInsert("a", "id")), "ok"))
-	mustRun(t, s, plainIndex("team", document("team", 1)))
-	assertError(t, s.handle(t.Context(), commit("a")), writeConflict, labelTransient)
 }
 
 func TestDropOfOneIndexKeepsTheEntriesOfAnother(t *testing.T) {
-	s := withEarlierData(t)
+	s := newServer(testcluster.Start(t, 1).Client)
+	mustRun(t, s, insertOf("email", "a", "team", "red"))
 	mustRun(t, s, uniqueIndex(byEmail))
 	mustRun(t, s, plainIndex("team", document("team", 1)))
 	mustRun(t, s, document("dropIndexes", "c", "index", "x"))
-	assert.Equal(t, 1, countKeys(t, s, testCollection.allOrderedPrefix()))
+	assert.Equal(t, 1, countKeys(t, s, orderedEntries))
 	assert.Equal(t, 1, countWhere(t, s, "team", "red"))
 }
 

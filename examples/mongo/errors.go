@@ -25,6 +25,7 @@ const (
 	pathNotViable         code = 28
 	conflictingUpdate     code = 40
 	cursorNotFound        code = 43
+	namespaceExists       code = 48
 	maxTimeExpired        code = 50
 	dollarPrefixedField   code = 52
 	invalidIDField        code = 53
@@ -81,7 +82,7 @@ func translate(err error) *commandError {
 		// A driver retries a commit whose error has labelUnknown, unless the code is
 		// maxTimeExpired. Use that code, because a retry would only get the same result.
 		return maxTimeExpired.errorf("read the data before retrying: %v", err).withLabel(labelUnknown)
-	case client.IsConflict(err):
+	case client.IsConflict(err), errors.As(err, new(*outdatedError)):
 		return writeConflict.errorf("%v", err).withLabel(labelTransient)
 	case errors.Is(err, client.ErrRefused), errors.Is(err, client.ErrTxnTooLarge):
 		return badValue.errorf("nothing was written: %v", err)

@@ -90,71 +90,47 @@ type filter struct {
 	hasCandidates bool
 }
 
-// compileFilter compiles a filter such as {a: 1, $or: [...]}. A document matches if it passes every
-// entry's test.
-func compileFilter(spec bson.D) (filter, error) {
+// filter compiles a filter such as {a: 1, $or: [...]}. A document matches if it passes every
+// entry's test. The filter must not be used if it has recorded an error.
+func (a *arguments) filter(spec bson.D) filter {
 	f := filter{span: allValues, choices: map[string]bson.A{}, bounds: map[string][]span{}}
 	var tests []func(bson.D) bool
 	for _, e := range spec {
-		add := f.addField
 		if strings.HasPrefix(e.Key, "$") {
-			add = f.addLogical
+			tests = append(tests, f.addLogical(a, e.Key, e.Value))
+		} else {
+			tests = append(tests, f.addField(a, e.Key, e.Value))
 		}
-		test, err := add(e.Key, e.Value)
-		if err != nil {
-			return filter{}, err
-		}
-		tests = append(tests, test)
 	}
 	f.matches = allOf(tests)
-	return f, nil
+	return f
 }
 
 func allOf[T any](tests []func(T) bool) func(T) bool {
-	return func(v T) bool {
-		for _, test := range tests {
-			if !test(v) {
-				return false
-			}
-		}
-		return true
-	}
+	return func(v T) bool { return !slices.ContainsFunc(tests, func(test func(T) bool) bool { return !test(v) }) }
 }
 
 func anyOf[T any](tests []func(T) bool) func(T) bool {
-	return func(v T) bool {
-		for _, test := range tests {
-			if test(v) {
-				return true
-			}
-		}
-		return false
-	}
+	return func(v T) bool { return slices.ContainsFunc(tests, func(test func(T) bool) bool { return test(v) }) }
 }
 
 func not[T any](test func(T) bool) func(T) bool { return func(v T) bool { return !test(v) } }
 
 // addLogical compiles an $and, $or or $nor entry and returns its test. A clause that every matching
 // document must satisfy also narrows f's id range and adds to what f knows about such documents.
-func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
+func (f *filter) addLogical(a *arguments, op string, operand any) func(bson.D) bool {
 	clauses, _ := operand.(bson.A)
 	if op != "$and" && op != "$or" && op != "$nor" {
-		return nil, badValue.errorf("unknown or unsupported top level operator: %s", op)
+		a.fail(badValue.errorf("unknown or unsupported top level operator: %s", op))
 	}
-	if len(clauses) == 0 {
-		return nil, badValue.errorf("%s needs an array of filters", op)
+	if len(clauses) == 0 || slices.ContainsFunc(clauses, not(is[bson.D])) {
+		a.fail(badValue.errorf("%s needs an array of filters", op))
 	}
 	var tests []func(bson.D) bool
 	var optional alternatives
 	for _, clause := range clauses {
-		spec, isDoc := clause.(bson.D)
-		if !isDoc {
-			return nil, badValue.errorf("%s needs an array of filters", op)
-		}
-		inner, err := compileFilter(spec)
-		if err != nil {
-			return nil, err
-		}
+		spec, _ := clause.(bson.D)
+		inner := a.filter(spec)
 		mustHold := op == "$and" || (op == "$or" && len(clauses) == 1)
 		if mustHold {
 			f.span = f.intersect(inner.span)
@@ -174,21 +150,18 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 	}
 	switch op {
 	case "$and":
-		return allOf(tests), nil
+		return allOf(tests)
 	case "$or":
-		return anyOf(tests), nil
+		return anyOf(tests)
 	}
-	return not(anyOf(tests)), nil
+	return not(anyOf(tests))
 }
 
 // addField compiles an entry such as {"a.b": {$gt: 1}} and returns its test. It may also narrow f's
 // id range and add to its equalities, choices, bounds and alternatives.
-func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
+func (f *filter) addField(a *arguments, path string, operand any) func(bson.D) bool {
 	operators := operatorsOf(operand)
-	test, err := compileOperators(operators)
-	if err != nil {
-		return nil, err
-	}
+	test := a.operators(operators)
 
 	// Some operators also narrow the id range or supply a value for an upsert.
 	options := field(operators, "$options")
@@ -224,7 +197,7 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 		}
 	}
 	parts := strings.Split(path, ".")
-	return func(doc bson.D) bool { return test(valuesAt(doc, parts)) }, nil
+	return func(doc bson.D) bool { return test(valuesAt(doc, parts)) }
 }
 
 // is reports whether a value has the type T.
@@ -256,44 +229,40 @@ func operatorsOf(operand any) bson.D {
 // condition tests the values at a path.
 type condition = func(values []any) bool
 
-func compileOperators(operators bson.D) (condition, error) {
+func (a *arguments) operators(operators bson.D) condition {
 	var tests []condition
 	for _, op := range operators {
-		test, err := compileOperator(op.Key, op.Value, operators)
-		if err != nil {
-			return nil, err
-		}
-		tests = append(tests, test)
+		tests = append(tests, a.operator(op.Key, op.Value, operators))
 	}
-	return allOf(tests), nil
+	return allOf(tests)
 }
 
-// compileOperator compiles one operator. siblings holds all the operators on the same field,
+// operator compiles one operator. siblings holds all the operators on the same field,
 // because $regex takes its flags from its sibling $options.
-func compileOperator(op string, operand any, siblings bson.D) (condition, error) {
+func (a *arguments) operator(op string, operand any, siblings bson.D) condition {
 	_, isRegex := operand.(bson.Regex)
 	switch {
 	case op == "$eq", isRange(op) && !isRegex:
-		return comparison(op, operand), nil
+		return comparison(op, operand)
 	case op == "$ne" && !isRegex:
-		return not(comparison("$eq", operand)), nil
+		return not(comparison("$eq", operand))
 	case op == "$in" || op == "$nin" || op == "$all":
-		return compileList(op, operand)
+		return a.list(op, operand)
 	case op == "$not" && (isRegex || isOperators(operand)):
-		test, err := compileOperators(operatorsOf(operand))
-		return not(test), err
+		return not(a.operators(operatorsOf(operand)))
 	case op == "$exists":
-		return exists(isTrue(operand)), nil
+		return exists(isTrue(operand))
 	case op == "$size":
 		if n, whole := wholeNumber(operand); whole && n >= 0 {
-			return hasSize(n), nil
+			return hasSize(n)
 		}
 	case op == "$regex":
-		return compileRegex(operand, field(siblings, "$options"))
+		return a.regex(operand, field(siblings, "$options"))
 	case op == "$options" && field(siblings, "$regex") != missing{}:
-		return func([]any) bool { return true }, nil // already handled by the case above
+		return func([]any) bool { return true } // already handled by the case above
 	}
-	return nil, badValue.errorf("unknown or unsupported operator, or an invalid operand: %s", op)
+	a.fail(badValue.errorf("unknown or unsupported operator, or an invalid operand: %s", op))
+	return nil
 }
 
 // exists returns a condition that holds if a path has a value or, when want is false, if it has
@@ -312,11 +281,11 @@ func hasSize(n int64) condition {
 	return func(values []any) bool { return slices.ContainsFunc(values, fits) }
 }
 
-// compileList compiles $in, $nin or $all.
-func compileList(op string, operand any) (condition, error) {
+// list compiles $in, $nin or $all.
+func (a *arguments) list(op string, operand any) condition {
 	list, isArray := operand.(bson.A)
 	if !isArray || slices.ContainsFunc(list, isOperators) {
-		return nil, badValue.errorf("%s needs an array of values", op)
+		a.fail(badValue.errorf("%s needs an array of values", op))
 	}
 	// $in and $nin look up plain values in a set, so a long list costs no more than a short one.
 	var tests []condition
@@ -327,21 +296,17 @@ func compileList(op string, operand any) (condition, error) {
 	for _, item := range list {
 		if !is[bson.Regex](item) && op != "$all" {
 			plain[sortKey(item)] = true
-			continue
+		} else {
+			tests = append(tests, a.operators(operatorsOf(item)))
 		}
-		test, err := compileOperators(operatorsOf(item))
-		if err != nil {
-			return nil, err
-		}
-		tests = append(tests, test)
 	}
 	switch {
 	case op == "$nin":
-		return not(anyOf(tests)), nil
+		return not(anyOf(tests))
 	case op == "$all" && len(tests) > 0:
-		return allOf(tests), nil
+		return allOf(tests)
 	}
-	return anyOf(tests), nil // $in, or an empty $all, which matches nothing
+	return anyOf(tests) // $in, or an empty $all, which matches nothing
 }
 
 // comparison returns the condition for $eq, $gt, $gte, $lt or $lte. It holds only for values of the

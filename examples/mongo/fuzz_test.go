@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/wiremessage"
 )
 
 // parseMessage and abortRejected must not panic on any message body. Every accepted command must
@@ -32,7 +33,7 @@ func FuzzMessage(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x00admin.$cmd\x00\x00\x00\x00\x00\x01\x00\x00\x00\x05\x00\x00\x00\x00"), true)
 	f.Fuzz(func(t *testing.T, body []byte, query bool) {
 		if len(body) >= 4 { // parseMessage expects the four flag bytes
-			opcode := uint32(opMsg)
+			opcode := wiremessage.OpCode(opMsg)
 			if query {
 				opcode = opQuery
 			}
@@ -95,10 +96,9 @@ func FuzzFilterAndUpdate(f *testing.F) {
 		filterSpec, _, _ := cutDocument(rawFilter)
 		updateSpec, _, _ := cutDocument(rawUpdate)
 		doc = withID(doc, int32(1))
-		_, docErr := collection("c").encode(doc)
-		filter, filterErr := compileFilter(filterSpec)
-		update, updateErr := compileUpdate(updateSpec)
-		if docErr != nil || filterErr != nil || updateErr != nil {
+		var args arguments
+		filter, update := args.filter(filterSpec), args.update(updateSpec)
+		if _, err := encode(doc); err != nil || args.err != nil {
 			return
 		}
 		id, before := sortKey(idOf(doc)), sortKey(doc)

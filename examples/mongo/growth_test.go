@@ -27,8 +27,9 @@ func TestLongListCostsNoMorePerDocumentThanAShortOne(t *testing.T) {
 		for i := range length {
 			list = append(list, fmt.Sprint("id", i))
 		}
-		f, err := compileFilter(document("a", document("$in", list)))
-		require.NoError(t, err)
+		var args arguments
+		f := args.filter(document("a", document("$in", list)))
+		require.NoError(t, args.err)
 		doc := document("a", "other")
 		return testing.AllocsPerRun(10, func() { f.matches(doc) })
 	}
@@ -41,10 +42,11 @@ func TestUpdateMayNotPadManyArrays(t *testing.T) {
 		doc = append(doc, bson.E{Key: fmt.Sprint("a", i), Value: bson.A{}})
 		changes = append(changes, bson.E{Key: fmt.Sprintf("a%d.1499999", i), Value: "last"})
 	}
-	u, err := compileUpdate(document("$set", changes))
-	require.NoError(t, err)
+	var args arguments
+	u := args.update(document("$set", changes))
+	require.NoError(t, args.err)
 	const inserts = false
-	_, err = u.apply(doc, inserts)
+	_, err := u.apply(doc, inserts)
 	assert.ErrorContains(t, err, "adds more than 1500000 nulls")
 }
 
@@ -195,8 +197,7 @@ var uniqueTags = compileIndex(document("name", "x", "key", document("tags", int3
 func TestUniqueEntriesShareTheirID(t *testing.T) {
 	unique := []index{uniqueTags}
 	doc := document("_id", strings.Repeat("i", 7000), "tags", bson.A{1.0, 2.0})
-	entries, err := testCollection.entries(unique, doc, 0)
-	require.NoError(t, err)
+	entries := (&request{arguments: &arguments{}}).entries(unique, doc, 0)
 	require.Len(t, entries, 2)
 	assert.Same(t, unsafe.StringData(entries[0].owner), unsafe.StringData(entries[1].owner))
 }
@@ -204,8 +205,9 @@ func TestUniqueEntriesShareTheirID(t *testing.T) {
 func TestUniqueEntriesInMemoryAreLimited(t *testing.T) {
 	unique := []index{uniqueTags}
 	doc := document("_id", "id", "tags", bson.A{1.0, 2.0})
-	_, err := testCollection.entries(unique, doc, maxHeldEntries-2)
-	require.NoError(t, err)
-	_, err = testCollection.entries(unique, doc, maxHeldEntries-1)
-	assert.ErrorIs(t, err, client.ErrTxnTooLarge)
+	r := &request{arguments: &arguments{}}
+	r.entries(unique, doc, maxTransactionKeys-2)
+	require.NoError(t, r.err)
+	r.entries(unique, doc, maxTransactionKeys-1)
+	assert.ErrorIs(t, r.err, client.ErrTxnTooLarge)
 }

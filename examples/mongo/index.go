@@ -6,9 +6,9 @@
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -17,25 +17,27 @@ import (
 	"tinykv/kv/client"
 )
 
-// index is a compiled index specification.
+// index is a compiled index specification, and the state of its entries.
 type index struct {
-	spec           bson.D // as it is stored
+	spec           bson.D // as the client gave it
 	name           string
 	key            bson.D // the paths, each with its direction
 	unique, sparse bool
-	ordered        bool   // every document has its ordered entries, so queries may use them
 	partial        filter // selects the documents that the index covers
-	unsupported    error  // why the front can't provide this index, or nil
+	expires        bool   // it is a TTL index
+	ttlSeconds     int64
+	unsupported    error // why the front can't provide this index, or nil
+
+	collection collection
+	id         string // part of the keys of its entries; never reused
+	next       string // the sort key of the _id at which its build continues, or "" once it is built
+	isNew      bool   // it has never been built
 }
 
-// buildFailed is a field in the specification of a unique index that has no entries because its
-// build has failed. In a createIndexes command, it asks for the new unique indexes to be recorded
-// so.
-const buildFailed = "buildFailed"
+func (x index) isBuilding() bool { return x.unsupported == nil && x.next != "" }
 
-// hasOrderedEntries is a field in the stored specification of an index whose ordered entries have
-// been built. Clients neither see nor set it.
-const hasOrderedEntries = "hasOrderedEntries"
+// isReady reports whether every document has its entries, so that queries may use them.
+func (x index) isReady() bool { return x.unsupported == nil && x.next == "" }
 
 func compileIndex(spec bson.D) index {
 	args := newArguments(spec)
@@ -50,18 +52,23 @@ func compileIndex(spec bson.D) index {
 		key:     required[bson.D](args, "key"),
 		unique:  isSet("unique"),
 		sparse:  isSet("sparse"),
-		ordered: isSet(hasOrderedEntries),
 		partial: args.filter(optional(args, "partialFilterExpression", bson.D{})),
 	}
-	for _, e := range x.key {
-		if direction, whole := wholeNumber(e.Value); !whole || direction == 0 || strings.Contains(e.Key, "$") {
-			args.fail(notImplemented.errorf("only ascending and descending indexes on fields are supported"))
+	if ttl := args.take("expireAfterSeconds"); ttl != (missing{}) {
+		x.ttlSeconds, _ = wholeNumber(ttl) // MongoDB drops a fraction too
+		inRange := span{sortKey(0.0), sortKey(float64(1 << 31))}.contains(sortKey(ttl))
+		if x.expires = inRange && len(x.key) == 1 && x.key[0].Key != "_id"; !x.expires {
+			args.fail(cannotCreateIndex.errorf(
+				"expireAfterSeconds needs a number from 0 to 2147483647, and an index on one field other than _id"))
 		}
 	}
-	if isSet(buildFailed) {
-		args.fail(notImplemented.errorf("it could not be built"))
-	}
 	x.unsupported = args.check()
+	for _, e := range x.key {
+		if direction, whole := wholeNumber(e.Value); !whole || direction == 0 || strings.Contains(e.Key, "$") {
+			x.unsupported = cmp.Or[error](x.unsupported,
+				notImplemented.errorf("only ascending and descending indexes on fields are supported"))
+		}
+	}
 	return x
 }
 
@@ -70,30 +77,21 @@ func (x index) equal(y index) bool {
 	const partial = "partialFilterExpression"
 	return sortKey(x.key) == sortKey(y.key) && x.unique == y.unique && x.sparse == y.sparse &&
 		sortKey(field(x.spec, partial)) == sortKey(field(y.spec, partial)) &&
-		(x.unsupported == nil) == (y.unsupported == nil)
+		x.expires == y.expires && x.ttlSeconds == y.ttlSeconds && (x.unsupported == nil) == (y.unsupported == nil)
 }
 
-// values returns the values that a document has in the index, each as a document of the index's
-// paths. An array has one value for each element.
-func (x index) values(doc bson.D) ([]bson.D, error) {
+// uniqueValues returns the values that a document has in an index, each as a document of the
+// index's paths. An array has one value for each element.
+func (r *request) uniqueValues(x index, doc bson.D) []bson.D {
 	if !x.partial.matches(doc) {
-		return nil, nil
+		return nil
 	}
 	rows := []bson.D{{}}
 	for _, e := range x.key {
-		var elements []any
-		for _, value := range valuesAt(doc, strings.Split(e.Key, ".")) {
-			if array, isArray := value.(bson.A); isArray && len(array) > 0 {
-				elements = append(elements, array...)
-			} else {
-				elements = append(elements, unwrap(value))
-			}
-		}
-		if len(elements) == 0 {
-			elements = []any{missing{}}
-		}
+		elements, _ := indexedAt(doc, strings.Split(e.Key, "."))
 		if len(rows) > 1 && len(elements) > 1 {
-			return nil, notImplemented.errorf("only one field of the unique index %s may have several values", x.name)
+			r.fail(notImplemented.errorf("only one field of the unique index %s may have several values", x.name))
+			return nil
 		}
 		rows = extend(rows, e.Key, elements)
 	}
@@ -103,7 +101,42 @@ func (x index) values(doc bson.D) ([]bson.D, error) {
 	if x.sparse {
 		rows = slices.DeleteFunc(rows, isEmpty)
 	}
-	return rows, nil
+	return rows
+}
+
+// indexedAt returns the values by which MongoDB indexes and sorts a document at a path, and whether
+// the path encounters an array. There is at least one value. Unlike in valuesAt, an element that
+// the path can't enter counts as a missing field.
+func indexedAt(value any, path []string) (values []any, inArray bool) {
+	array, isArray := value.(bson.A)
+	doc, _ := value.(bson.D)
+	switch {
+	case !isArray && len(path) == 0:
+		return []any{value}, false
+	case !isArray:
+		return indexedAt(field(doc, path[0]), path[1:])
+	case len(array) == 0 && len(path) == 0:
+		return []any{bson.Undefined{}}, true // differs from both null and an empty array within an array
+	case len(array) == 0:
+		return []any{missing{}}, true
+	case len(path) == 0:
+		return array, true
+	}
+	position, isPosition := arrayIndex(path[0])
+	isPosition = isPosition && position < len(array)
+	for i, element := range array {
+		var inner []any
+		switch doc, _ := element.(bson.D); {
+		case isPosition && i == position && len(path) == 1:
+			inner = []any{element}
+		case isPosition && i == position:
+			inner, _ = indexedAt(element, path[1:])
+		case !isPosition:
+			inner, _ = indexedAt(doc, path)
+		}
+		values = append(values, inner...)
+	}
+	return values, true
 }
 
 // extend returns each row with each of the values added at path.
@@ -124,34 +157,31 @@ type entry struct {
 	owner string // the sort key of the document's id
 }
 
-func (c collection) entryKey(x index, value bson.D) string {
+func (x index) entryKey(value bson.D) string {
 	hash := sha256.Sum256([]byte(sortKey(value))) // the value may be too long for a key
-	return c.entryPrefix(x.name) + string(hash[:])
+	return string(x.collection) + uniqueTag + x.id + "\x00" + string(hash[:])
 }
 
-// maxHeldEntries is the cluster's limit on the keys of a transaction.
-const maxHeldEntries = 2_000_000
-
 // entries returns a document's entries in the unique ones among a collection's indexes. held is the
-// number of entries that the caller already has in memory.
-func (c collection) entries(indexes []index, doc bson.D, held int) (entries []entry, _ error) {
+// number of entries that the caller already has in memory. A nil document has no entries, and
+// neither has one that a build hasn't reached: another document may own its values.
+func (r *request) entries(indexes []index, doc bson.D, held int) (entries []entry) {
+	if doc == nil {
+		return nil
+	}
 	owner := sortKey(idOf(doc))
 	for i, x := range indexes {
-		if !x.unique || x.unsupported != nil {
+		if r.err != nil || !x.unique || x.unsupported != nil || x.isBuilding() && owner >= x.next {
 			continue
 		}
-		values, err := x.values(doc)
-		if err != nil {
-			return nil, err
+		for _, value := range r.uniqueValues(x, doc) {
+			entries = append(entries, entry{x.entryKey(value), &indexes[i], value, owner})
 		}
-		if held+len(entries)+len(values) > maxHeldEntries {
-			return nil, fmt.Errorf("%w: over %d values in unique indexes", client.ErrTxnTooLarge, maxHeldEntries)
-		}
-		for _, value := range values {
-			entries = append(entries, entry{c.entryKey(x, value), &indexes[i], value, owner})
+		if held+len(entries) > maxTransactionKeys {
+			r.fail(fmt.Errorf("%w: over %d values in unique indexes", client.ErrTxnTooLarge, maxTransactionKeys))
 		}
 	}
-	return entries, nil
+	return entries
 }
 
 // duplicate returns the error for a document that needs an entry that another document owns.
@@ -176,17 +206,16 @@ func (c collection) duplicate(e entry) error {
 type owners map[string]string
 
 // readOwners reads the current values of the entries.
-func (r *request) readOwners(entries []entry) (owners, error) {
-	keys := make([][]byte, len(entries))
+func (r *request) readOwners(entries []entry) owners {
+	keys := make([]string, len(entries))
 	for i, e := range entries {
-		keys[i] = []byte(e.key)
+		keys[i] = e.key
 	}
-	values, err := r.txn.BatchGet(r.ctx, keys)
 	owned := owners{}
-	for i, value := range values {
-		owned[entries[i].key] = string(value)
+	for i, value := range r.get(keys...) {
+		owned[keys[i]] = string(value)
 	}
-	return owned, err
+	return owned
 }
 
 // claim marks the entries of one document as owned. If another document owns any of them, claim
@@ -203,61 +232,35 @@ func (owned owners) claim(c collection, entries []entry) error {
 	return nil
 }
 
-// reindex replaces the unique entries of the documents in old with those of the documents in
-// changed. It writes nothing if that would create a duplicate.
-func (r *request) reindex(c collection, indexes []index, old, changed []bson.D) error {
-	perDocument := make([][]entry, len(changed))
+// revision is a change to one document. old is nil for an insert, and changed is nil for a delete.
+type revision struct{ old, changed bson.D }
+
+// reindex updates the unique and ordered entries for some revisions. It writes nothing if they
+// would create a duplicate.
+func (r *request) reindex(c collection, indexes []index, revisions []revision) {
+	before := owners{}
+	var wanted [][]entry // by document
 	held := 0
-	for i, doc := range changed {
-		var err error
-		if perDocument[i], err = c.entries(indexes, doc, held); err != nil {
-			return err
+	for i, rev := range revisions {
+		for _, e := range r.entries(indexes, rev.old, len(before)) {
+			before[e.key] = e.owner
 		}
-		held += len(perDocument[i])
+		wanted = append(wanted, r.entries(indexes, rev.changed, held))
+		held += len(wanted[i])
 	}
-	owned, err := r.readOwners(slices.Concat(perDocument...))
-	if err != nil {
-		return err
+	owned := r.readOwners(slices.Concat(wanted...))
+	for key := range before {
+		owned[key] = ""
 	}
-	before := maps.Clone(owned)
-	held = 0
-	for _, doc := range old {
-		entries, err := c.entries(indexes, doc, held)
-		if err != nil {
-			return err
-		}
-		held += len(entries)
-		for _, e := range entries {
-			before[e.key], owned[e.key] = e.owner, ""
-		}
+	for _, entries := range wanted {
+		r.fail(owned.claim(c, entries))
 	}
-	for _, entries := range perDocument {
-		if err := owned.claim(c, entries); err != nil {
-			return err
-		}
-	}
-
 	for key, owner := range owned {
-		switch {
-		case owner == before[key]:
-		case owner != "":
-			err = r.txn.Set([]byte(key), []byte(owner))
-		default:
-			err = r.txn.Delete([]byte(key))
-		}
-		if err != nil {
-			return err
+		if owner != before[key] {
+			r.set(key, []byte(owner))
 		}
 	}
-	return nil
-}
-
-// setEntries writes entries that have been claimed.
-func (r *request) setEntries(entries []entry) error {
-	for _, e := range entries {
-		if err := r.txn.Set([]byte(e.key), []byte(e.owner)); err != nil {
-			return err
-		}
+	for _, rev := range revisions {
+		r.reorder(c, indexes, rev)
 	}
-	return nil
 }

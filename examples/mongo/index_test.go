@@ -17,7 +17,6 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"tinykv/examples/internal/testcluster"
-	"tinykv/kv/client"
 )
 
 // uniqueIndex returns the command that creates the unique index x on collection c.
@@ -59,6 +58,39 @@ func TestUniqueIndexRejectsDuplicates(t *testing.T) {
 	assert.NoError(t, insertEmail(t, c, 2, "c"), "a rejected document owns no values")
 }
 
+// The expected results match mongod 8.3.
+func TestUniqueIndexTreatsArraysAsMongoDBDoes(t *testing.T) {
+	s := newServer(testcluster.Start(t, 1).Client)
+	for i, test := range []struct {
+		path          string
+		first, second bson.D
+		collide       bool
+	}{
+		{"a.b", bson.D{}, document("a", bson.A{document("b", 4), nil}), true},
+		{"a.b", bson.D{}, document("a", bson.A{document("b", 4), bson.A{document("b", 5)}}), true},
+		{"a", document("a", bson.A{}), document("a", bson.A{bson.A{}}), false},
+		{"a.b", document("a", document("b", bson.A{})), document("a", document("b", bson.A{bson.A{}})), false},
+		{"a", document("a", bson.A{}), document("a", bson.A{}), true},
+		{"a", document("a", bson.A{}), bson.D{}, false},
+	} {
+		db := fmt.Sprint("db", i)
+		run(t, s, db, uniqueIndex(document(test.path, 1)))
+		reply := run(t, s, db, document("insert", "c", "documents", bson.A{test.first, test.second}))
+		assert.Equal(t, test.collide, strings.Contains(asJSON(reply), "E11000"), "%v", test)
+	}
+}
+
+// The first statement fails before it has read the collection's indexes.
+func TestStatementAfterAFailedOneStillMeetsTheUniqueIndex(t *testing.T) {
+	c := withUniqueEmail(t)
+	setEmail := document("$set", document("email", "a"))
+	err := c.Database().RunCommand(t.Context(), document("update", "c", "ordered", false, "updates", bson.A{
+		document("q", document("email", "b"), "u", setEmail, "unknown", 1),
+		document("q", document("email", "b"), "u", setEmail),
+	})).Err()
+	assert.True(t, mongo.IsDuplicateKeyError(err), "%v", err)
+}
+
 func TestValueIsFreeOnceItsDocumentHasChangedOrGone(t *testing.T) {
 	c := withUniqueEmail(t)
 	_, err := c.UpdateByID(t.Context(), 0, document("$set", document("email", "c")))
@@ -94,25 +126,19 @@ func TestUniqueIndexThatCannotBeBuiltStopsInsertsUntilItIs(t *testing.T) {
 	_, err := c.InsertOne(t.Context(), document("_id", 0, "a", points))
 	require.NoError(t, err)
 	command := uniqueIndex(document("a.x", int32(1), "a.y", int32(1)))
-	require.ErrorContains(t, c.Database().RunCommand(t.Context(), command).Err(), "blocks writes")
-	require.ErrorContains(t, insertEmail(t, c, 1, "a"), "could not be built")
+	require.ErrorContains(t, c.Database().RunCommand(t.Context(), command).Err(), "inserts and updates fail")
+	require.ErrorContains(t, insertEmail(t, c, 1, "a"), "only one field")
 
 	_, err = c.DeleteMany(t.Context(), bson.D{})
 	require.NoError(t, err)
-	require.NoError(t, c.Database().RunCommand(t.Context(), command).Err())
 	assert.NoError(t, insertEmail(t, c, 1, "a"))
-}
-
-func TestIndexThatWasBuiltAfterAllIsNotReportedAsBlocking(t *testing.T) {
-	s := newServer(testcluster.Start(t, 1).Client)
-	command := withField(uniqueIndex(byEmail), "$db", "test")
-	require.Equal(t, 1.0, field(s.handle(t.Context(), command), "ok"))
-	assert.Equal(t, client.ErrUndetermined, s.recordFailedBuild(t.Context(), command, client.ErrUndetermined))
 }
 
 // The transaction's snapshot is older than the command, so the transaction can't see its effect.
 func TestInsertConflictsWithAChangeToItsCollection(t *testing.T) {
-	for _, command := range []bson.D{uniqueIndex(byEmail), document("drop", "c"), document("dropDatabase", 1)} {
+	for _, command := range []bson.D{
+		uniqueIndex(byEmail), plainIndex("x", byEmail), document("drop", "c"), document("dropDatabase", 1),
+	} {
 		s := newServer(testcluster.Start(t, 1).Client)
 		require.Equal(t, 1.0, field(s.handle(t.Context(), startWithInsert("a", "id")), "ok"))
 		require.Equal(t, 1.0, field(s.handle(t.Context(), withField(command, "$db", "test")), "ok"))
@@ -151,8 +177,12 @@ func TestGeneratedWritesToUniqueIndexesGetTheResultsOfMongoDB(t *testing.T) {
 	g := generator{rand.New(rand.NewPCG(*seed, 0))}
 	scalar := func() any { return pick[any](g, int32(1), 1.0, int32(2), "a", "b", nil) }
 	value := func() any {
-		inner := func() any { return pick(g, document("x", scalar()), bson.D{}) }
-		return pick[any](g, scalar(), scalar(), inner(), bson.A{}, bson.A{scalar(), scalar()}, bson.A{inner(), inner()})
+		inner := func() any {
+			return pick[any](g, document("x", scalar()), document("x", scalar()), bson.D{}, scalar(), bson.A{},
+				bson.A{scalar()}, document("x", bson.A{}), document("x", bson.A{bson.A{}}),
+				bson.A{document("x", scalar())})
+		}
+		return pick[any](g, scalar(), inner(), bson.A{}, bson.A{inner()}, bson.A{inner(), inner()})
 	}
 	a := document("a", 1)
 	for i, create := range []bson.D{
@@ -161,6 +191,9 @@ func TestGeneratedWritesToUniqueIndexesGetTheResultsOfMongoDB(t *testing.T) {
 		uniqueIndex(a, "partialFilterExpression", document("b", document("$gt", 1))),
 		uniqueIndex(document("a.x", -1)),
 		uniqueIndex(document("a.x", 1), "sparse", true),
+		uniqueIndex(document("a.0", 1)),
+		uniqueIndex(document("a.1", 1), "sparse", true),
+		uniqueIndex(document("a.0.x", 1)),
 		uniqueIndex(document("a", 1, "b", 1)),
 		uniqueIndex(document("a", 1, "b", 1), "sparse", true),
 	} {
@@ -174,7 +207,8 @@ func TestGeneratedWritesToUniqueIndexesGetTheResultsOfMongoDB(t *testing.T) {
 			update := document("update", "c", "updates", bson.A{document("q", id, "u", doc, "upsert", true)})
 			remove := document("delete", "c", "deletes", bson.A{document("q", id, "limit", 1)})
 			operand := pick[any](g, value(), scalar(), document("$in", bson.A{scalar(), scalar()}))
-			query := append(document(pick(g, "a", "a.x"), operand), pick(g, bson.D{}, document("b", scalar()))...)
+			path := pick(g, "a", "a.x", "a.0")
+			query := append(document(path, operand), pick(g, bson.D{}, document("b", scalar()))...)
 			find := document("find", "c", "filter", query, "sort", document("_id", pick(g, 1, -1)))
 			command := pick(g, insert, insert, update, update, update, remove, create, find, find, find)
 			history = append(history, asJSON(command))

@@ -228,6 +228,7 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 		hurried, giveUp := context.WithCancel(ctx)
 		defer giveUp()
 		losing := newServer(cluster.LosingClient(t, giveUp))
+		s.handle(ctx, startWithInsert("lost", "u")) // registers the session's guard, which takes a commit
 		losing.handle(ctx, startWithInsert("lost", "u"))
 		assertError(t, losing.handle(hurried, commit("lost")), maxTimeExpired, labelUnknown)
 		assertError(t, losing.handle(ctx, commit("lost")), maxTimeExpired, labelUnknown)
@@ -460,10 +461,9 @@ func TestWhatIsNotImplementedIsRefused(t *testing.T) {
 }
 
 // A message with a valid header and a bad body gets an error. The next message on the same
-// connection must still get a reply. None of these commands reads data, so the server doesn't need
-// a client.
+// connection must still get a reply.
 func TestConnectionSurvivesAMalformedMessage(t *testing.T) {
-	conn, err := net.Dial("tcp", testcluster.Serve(t, newServer(nil)))
+	conn, err := net.Dial("tcp", startFront(t, testcluster.Start(t, 1)))
 	require.NoError(t, err)
 	defer conn.Close()
 	require.NoError(t, conn.SetDeadline(time.Now().Add(testcluster.Timeout)))

@@ -29,35 +29,31 @@ func (p plan) keys(row string, values span) span {
 
 // planFor returns the plan for a filter, with at most maxSpans spans. It returns nil if the index
 // doesn't narrow the search.
-func (r *request) planFor(c collection, x index, f filter, maxSpans int) (*plan, error) {
-	p := &plan{prefix: c.orderedPrefix(x.name)}
+func (r *request) planFor(c collection, x index, f filter, maxSpans int) *plan {
+	p := &plan{prefix: c.orderedPrefix(x.id)}
 	paths := x.paths()
 	rows, named := f.rowsFor(paths, maxSpans)
+	if !x.isReady() {
+		return nil
+	}
 	if named == len(paths) && len(rows) == 1 {
 		p.spans, p.byID = []span{f.idKeys(p.prefix + rows[0])}, true
-		return p, nil
+		return p
 	}
 	var bounds []span
 	if named < len(paths) {
 		bounds = f.bounds[paths[named]]
 	}
 	if named == 0 && len(bounds) == 0 {
-		return nil, nil
+		return nil
 	}
-	if len(bounds) > 1 {
-		// Different elements may satisfy the bounds: [0, 9] matches {$gt: 3, $lt: 5}.
-		multikey, err := r.isMultikey(p.prefix, named)
-		if err != nil {
-			return nil, err
-		}
-		if multikey {
-			bounds = bounds[:1]
-		}
+	if len(bounds) > 1 && r.isMultikey(p.prefix, named) {
+		bounds = bounds[:1] // different elements may satisfy the bounds: [0, 9] matches {$gt: 3, $lt: 5}
 	}
 	for _, row := range rows {
 		p.spans = append(p.spans, p.keys(row, intersection(bounds)))
 	}
-	return p, nil
+	return p
 }
 
 // rowsFor returns up to most rows for the first n paths, whose values the filter names. Every
@@ -86,9 +82,8 @@ func intersection(bounds []span) span {
 }
 
 // isMultikey reports whether any document has several values for an index's path at position.
-func (r *request) isMultikey(prefix string, position int) (bool, error) {
-	pairs, err := r.txn.Scan(r.ctx, startingWith(prefix+multikeyRow(position)).options(ascending), 1)
-	return len(pairs) > 0, err
+func (r *request) isMultikey(prefix string, position int) bool {
+	return len(r.keys(startingWith(prefix+multikeyRow(position)), 1)) > 0
 }
 
 // hits is the result of reading a plan's entries.
@@ -100,17 +95,11 @@ type hits struct {
 }
 
 // readPlan reads up to limit of a plan's entries, beginning with those of the overflow row.
-func (r *request) readPlan(p plan, d direction, limit int) (hits, error) {
+func (r *request) readPlan(p plan, d direction, limit int) hits {
 	h := hits{complete: true}
 	spans := append([]span{startingWith(p.prefix + overflowRow)}, p.spans...)
 	for i := 0; i < len(spans) && h.complete; i++ {
-		if spans[i].isEmpty() {
-			continue
-		}
-		pairs, err := r.txn.Scan(r.ctx, spans[i].options(d), limit-len(h.ids))
-		if err != nil {
-			return hits{}, err
-		}
+		pairs := r.scan(spans[i], d, limit-len(h.ids))
 		for _, pair := range pairs {
 			h.ids = append(h.ids, string(pair.Value))
 		}
@@ -121,5 +110,5 @@ func (r *request) readPlan(p plan, d direction, limit int) (hits, error) {
 	}
 	slices.Sort(h.ids)
 	h.ids = slices.Compact(h.ids)
-	return h, nil
+	return h
 }

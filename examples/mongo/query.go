@@ -12,10 +12,9 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-
-	"tinykv/kv/client"
 )
 
 // Documents are read by id in batches. These double in size as long as they are small.
@@ -36,73 +35,57 @@ const (
 type stored struct {
 	doc   bson.D
 	bytes int
-}
-
-// allDocuments yields a collection's documents in the order of their ids.
-func (r *request) allDocuments(c collection) iter.Seq2[stored, error] {
-	return r.matching(c, &filter{matches: allOf[bson.D](nil), span: allValues}, ascending)
+	keys  []string // set by a sort: its sort key for each path in the order
 }
 
 // matching yields the documents that match a filter, in the order of their ids. It stores any
 // candidates that it finds in f, so that a cursor's next batch doesn't search for them again.
-func (r *request) matching(c collection, f *filter, d direction) iter.Seq2[stored, error] {
-	return func(yield func(stored, error) bool) {
-		wanted := func(doc bson.D) bool { return f.hasInRange(sortKey(idOf(doc))) && f.matches(doc) }
-		for pair, err := range r.read(c, f, d) {
-			// Pass every error to the caller, whether it comes from the read or from decoding.
-			var doc bson.D
-			if err == nil {
-				doc, _, err = cutDocument(pair.Value)
+func (r *request) matching(c collection, f *filter, d direction) iter.Seq[stored] {
+	return func(yield func(stored) bool) {
+		r.read(c, f, d, func(value []byte) bool {
+			doc, _, err := cutDocument(value)
+			if r.fail(err); r.err != nil {
+				return false
 			}
-			if err == nil && !wanted(doc) {
-				continue
-			}
-			if !yield(stored{doc, len(pair.Value)}, err) {
-				return
-			}
-		}
+			wanted := f.hasInRange(sortKey(idOf(doc))) && f.matches(doc)
+			return !wanted || yield(stored{doc: doc, bytes: len(value)})
+		})
 	}
 }
 
 // read yields a superset of the documents that match a filter, in the order of their ids.
-func (r *request) read(c collection, f *filter, d direction) iter.Seq2[client.Pair, error] {
-	return func(yield func(client.Pair, error) bool) {
-		rest := f.span // the ids that are still to be read
+func (r *request) read(c collection, f *filter, d direction, yield func(value []byte) bool) {
+	rest := f.span // the ids that are still to be read
 
-		// tryIndexes yields the documents that it can find without a scan. It reports whether the
-		// scan must go on.
-		tryIndexes := func(limit int) bool {
-			first, err := r.findCandidates(c, f, d, limit)
-			switch {
-			case err != nil:
-				yield(client.Pair{}, err)
-				return false
-			case f.hasCandidates:
-				r.lookUp(c, f.candidates, rest, d, yield)
-				return false
-			case first.last != nil && limit == firstEntries:
-				// A query with a small limit may need no more than these documents.
-				var head span
-				head, rest = rest.cutAfter(string(first.last.Value), d)
-				return r.lookUp(c, first.ids, head, d, yield)
-			}
-			return true
+	// tryIndexes yields the documents that it can find without a scan. It reports whether the scan
+	// must go on.
+	tryIndexes := func(limit int) bool {
+		switch first := r.findCandidates(c, f, d, limit); {
+		case f.hasCandidates:
+			r.lookUp(c, f.candidates, rest, d, yield)
+			return false
+		case first.last != nil && limit == firstEntries:
+			// A query with a small limit may need no more than these documents.
+			var head span
+			head, rest = rest.cutAfter(string(first.last.Value), d)
+			return r.lookUp(c, first.ids, head, d, yield)
 		}
-		if rest.isEmpty() || !tryIndexes(firstEntries) || rest.isEmpty() {
+		return true
+	}
+	if rest.isEmpty() || !tryIndexes(firstEntries) || rest.isEmpty() {
+		return
+	}
+	scanned, limit := 0, 2*firstEntries
+	for pair := range r.all(rest.idKeys(string(c)), d) {
+		if !yield(pair.Value) {
 			return
 		}
-		scanned, limit := 0, 2*firstEntries
-		for pair, err := range r.txn.All(r.ctx, rest.idKeys(string(c)).options(d)) {
-			if !yield(pair, err) || err != nil {
+		if scanned++; scanned == scannedPerEntry*limit {
+			_, rest = rest.cutAfter(string(pair.Key[len(c):]), d)
+			if !tryIndexes(limit) {
 				return
 			}
-			if scanned++; scanned == scannedPerEntry*limit {
-				_, rest = rest.cutAfter(string(pair.Key[len(c):]), d)
-				if !tryIndexes(limit) {
-					return
-				}
-				limit *= 2
-			}
+			limit *= 2
 		}
 	}
 }
@@ -129,115 +112,85 @@ func (f *filter) setCandidates(ids []string) {
 // findCandidates sets a filter's candidates, unless that takes more than limit ordered entries from
 // every index. In that case, if first.last is not nil, first has all candidates up to that entry's
 // id in direction d.
-func (r *request) findCandidates(c collection, f *filter, d direction, limit int) (first hits, _ error) {
+func (r *request) findCandidates(c collection, f *filter, d direction, limit int) (first hits) {
 	if f.hasCandidates || len(f.choices)+len(f.bounds)+len(f.alternatives) == 0 {
-		return hits{}, nil
+		return hits{}
 	}
 	if ids, named := f.choices["_id"]; named {
 		f.setCandidates(sortKeys(ids))
-		return hits{}, nil
+		return hits{}
 	}
-	indexes, err := r.currentIndexes(c)
-	if err != nil {
-		return hits{}, err
-	}
-	for _, x := range indexes {
-		if values, covers := x.valuesFor(*f); covers {
-			return hits{}, r.findOwners(c, f, x, values)
+	for _, x := range r.currentIndexes(c) {
+		// One batch reads any number of unique entries. Ordered ones need a scan for each value.
+		if entries, covers := x.entriesFor(*f); covers {
+			f.setCandidates(slices.Collect(maps.Values(r.readOwners(entries)))) // drops the empty owners
+			return hits{}
 		}
 	}
-	for _, x := range indexes {
-		if !x.ordered {
-			continue
-		}
-		p, err := r.planFor(c, x, *f, limit/entriesPerSpan)
-		if err != nil {
-			return hits{}, err
-		}
+	for _, x := range r.currentIndexes(c) {
+		p := r.planFor(c, x, *f, limit/entriesPerSpan)
 		if p == nil {
 			continue
 		}
-		h, err := r.readPlan(*p, d, limit)
-		switch {
-		case err != nil:
-			return hits{}, err
+		switch h := r.readPlan(*p, d, limit); {
 		case h.complete:
 			f.setCandidates(h.ids)
-			return hits{}, nil
+			return hits{}
 		case p.byID:
 			first = h
 		}
 	}
 	for _, list := range f.alternatives {
-		if err := r.uniteCandidates(c, f, list, limit); err != nil || f.hasCandidates {
-			return hits{}, err
+		if r.uniteCandidates(c, f, list, limit); f.hasCandidates {
+			return hits{}
 		}
 	}
-	return first, nil
+	return first
 }
 
-// findOwners makes the documents that own values in a unique index a filter's candidates. It needs
-// one batch for any number of values, whereas ordered entries need a scan for each.
-func (r *request) findOwners(c collection, f *filter, x index, values []bson.D) error {
-	entries := make([]entry, len(values))
-	for i, value := range values {
-		entries[i].key = c.entryKey(x, value)
-	}
-	owned, err := r.readOwners(entries)
-	if err != nil {
-		return err
-	}
-	isFree := func(owner string) bool { return owner == "" }
-	f.setCandidates(slices.DeleteFunc(slices.Collect(maps.Values(owned)), isFree))
-	return nil
-}
-
-// valuesFor returns values in a unique index. If covers is true, every document that matches the
+// entriesFor returns entries of a unique index. If covers is true, every document that matches the
 // filter owns one of them.
-func (x index) valuesFor(f filter) (values []bson.D, covers bool) {
-	if !x.unique || x.unsupported != nil || field(x.spec, "partialFilterExpression") != (missing{}) {
+func (x index) entriesFor(f filter) (entries []entry, covers bool) {
+	if !x.unique || !x.isReady() || field(x.spec, "partialFilterExpression") != (missing{}) {
 		return nil, false
 	}
 	// An array has entries only for its elements, and a sparse index has none for a missing field.
 	mayLackEntry := func(value any) bool { return value == nil || is[bson.A](value) }
-	values = []bson.D{{}}
+	values := []bson.D{{}}
 	for _, e := range x.key {
 		choices, named := f.choices[e.Key]
+		named = named && !slices.ContainsFunc(strings.Split(e.Key, "."), isSpecial) // "a.0" has two meanings
 		if !named || slices.ContainsFunc(choices, mayLackEntry) || (len(values) > 1 && len(choices) > 1) {
 			return nil, false
 		}
 		values = extend(values, e.Key, choices)
 	}
-	return values, true
+	for _, value := range values {
+		entries = append(entries, entry{key: x.entryKey(value)})
+	}
+	return entries, true
 }
 
 // lookUp yields the documents whose ids are among the sorted candidates and lie within a span. It
-// returns false if it has yielded an error or yield has returned false.
-func (r *request) lookUp(
-	c collection, candidates []string, within span, d direction, yield func(client.Pair, error) bool,
-) bool {
+// returns false if yield has.
+func (r *request) lookUp(c collection, candidates []string, within span, d direction, yield func([]byte) bool) bool {
 	start, _ := slices.BinarySearch(candidates, within.start)
 	end, _ := slices.BinarySearch(candidates, within.end)
 	for size := firstLookups; start < end; {
-		var keys [][]byte
+		var keys []string
 		for len(keys) < size && start < end {
 			if d == ascending {
-				keys = append(keys, []byte(string(c)+candidates[start]))
+				keys = append(keys, string(c)+candidates[start])
 				start++
 			} else {
 				end--
-				keys = append(keys, []byte(string(c)+candidates[end]))
+				keys = append(keys, string(c)+candidates[end])
 			}
 		}
-		values, err := r.txn.BatchGet(r.ctx, keys)
-		if err != nil {
-			yield(client.Pair{}, err)
-			return false
-		}
 		bytes := 0
-		for i, value := range values {
+		for _, value := range r.get(keys...) {
 			bytes += len(value)
-			if value != nil && !yield(client.Pair{Key: keys[i], Value: value}, nil) {
+			if value != nil && !yield(value) {
 				return false
 			}
 		}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -35,7 +36,7 @@ type cursor struct {
 	used        time.Time // when it last returned a batch
 }
 
-func find(r *request) (bson.D, error) {
+func find(r *request) bson.D {
 	c := &cursor{
 		collection: r.collection(r.name),
 		filter:     r.filter(optional(r.arguments, "filter", bson.D{})),
@@ -47,9 +48,7 @@ func find(r *request) (bson.D, error) {
 	}
 	size := r.count("batchSize", firstBatchSize)
 	single := optional(r.arguments, "singleBatch", false)
-	if err := r.check(); err != nil {
-		return nil, err
-	}
+	r.check()
 	if single {
 		c.limit = min(c.limit, size)
 	}
@@ -60,87 +59,65 @@ func find(r *request) (bson.D, error) {
 }
 
 // limit returns the command's "limit" field. A missing field or 0 means no limit (math.MaxInt64).
-func (r *request) limit() int64 {
-	if n := r.count("limit", 0); n > 0 {
-		return n
-	}
-	return math.MaxInt64
-}
+func (r *request) limit() int64 { return cmp.Or(r.count("limit", 0), math.MaxInt64) }
 
-func getMore(r *request) (bson.D, error) {
+func getMore(r *request) bson.D {
 	id := r.count(r.name, 0) // the command is {getMore: id, collection: name}
 	named := r.collection("collection")
 	size := r.count("batchSize", 0)
-	if err := r.check(); err != nil {
-		return nil, err
+	r.check()
+	r.server.mu.Lock()
+	c := r.server.cursors[id]
+	if c == nil || c.collection != named || c.owner != r.owner {
+		r.fail(cursorNotFound.errorf(
+			"cursor id %d not found: it may belong to another transaction, or have ended with it", id))
+	} else if r.err == nil {
+		delete(r.server.cursors, id) // no other command may use it meanwhile
 	}
-	mayContinue := func(c *cursor) bool { return c.collection == named && c.owner == r.owner }
-	c := r.server.takeCursor(id, mayContinue)
-	if c == nil {
-		return nil, cursorNotFound.errorf(
-			"cursor id %d not found: it may belong to another transaction, or have ended with it", id)
-	}
-	if size == 0 {
-		size = math.MaxInt32
-	}
-	return r.nextBatch(c, id, "nextBatch", size)
+	r.server.mu.Unlock()
+	return r.nextBatch(c, id, "nextBatch", cmp.Or(size, math.MaxInt32))
 }
 
-func killCursors(r *request) (bson.D, error) {
+func killCursors(r *request) bson.D {
+	r.server.mu.Lock()
+	defer r.server.mu.Unlock()
 	killed := bson.A{}
-	anyCursor := func(*cursor) bool { return true }
 	for _, value := range required[bson.A](r.arguments, "cursors") {
-		id, _ := wholeNumber(value)
-		if r.server.takeCursor(id, anyCursor) != nil {
+		if id, _ := wholeNumber(value); r.server.cursors[id] != nil {
+			delete(r.server.cursors, id)
 			killed = append(killed, id)
 		}
 	}
-	return document("cursorsKilled", killed), r.err
-}
-
-// takeCursor removes a cursor from the server and returns it. If there is no such cursor, or
-// allowed returns false for it, takeCursor removes nothing and returns nil.
-func (s *server) takeCursor(id int64, allowed func(*cursor) bool) *cursor {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	c := s.cursors[id]
-	if c == nil || !allowed(c) {
-		return nil
-	}
-	delete(s.cursors, id)
-	return c
+	return document("cursorsKilled", killed)
 }
 
 // nextBatch returns a reply with up to size documents. name is the reply field that holds them,
 // "firstBatch" or "nextBatch". If the cursor has more documents, the server keeps it under id.
 // Otherwise, the cursor id in the reply is 0.
-func (r *request) nextBatch(c *cursor, id int64, name string, size int64) (bson.D, error) {
-	if err := r.fill(c, size); err != nil {
-		return nil, err
+func (r *request) nextBatch(c *cursor, id int64, name string, size int64) bson.D {
+	if r.fill(c, size); r.err != nil {
+		return nil
 	}
 	batch := bson.A{}
 	bytes := 0
-	for len(c.ready) > 0 {
-		batchIsFull := int64(len(batch)) >= size || bytes >= maxBatchBytes
-		if batchIsFull {
-			break
-		}
+	for len(c.ready) > 0 && int64(len(batch)) < size && bytes < maxBatchBytes {
 		batch = append(batch, c.project(c.ready[0].doc))
 		bytes += c.ready[0].bytes
 		c.ready = c.ready[1:]
 	}
 	if len(c.ready) == 0 && c.limit == 0 {
-		return cursorReply(0, c.collection.namespace(), name, batch), nil
+		return cursorReply(0, c.collection.namespace(), name, batch)
 	}
 
 	r.server.mu.Lock()
 	defer r.server.mu.Unlock()
 	if len(r.server.cursors) >= maxCursors {
-		return nil, exceededMemoryLimit.errorf("there are %d open cursors: close some", maxCursors)
+		r.fail(exceededMemoryLimit.errorf("there are %d open cursors: close some", maxCursors))
+		return nil
 	}
 	c.used = time.Now()
 	r.server.cursors[id] = c
-	return cursorReply(id, c.collection.namespace(), name, batch), nil
+	return cursorReply(id, c.collection.namespace(), name, batch)
 }
 
 func cursorReply(id int64, namespace, name string, batch bson.A) bson.D {
@@ -150,22 +127,19 @@ func cursorReply(id int64, namespace, name string, batch bson.A) bson.D {
 // fill reads documents into c.ready until len(c.ready) >= size or it has read maxBatchBytes. If the
 // documents must be sorted, it reads them all. When the query has no more documents to read, fill
 // sets c.limit to 0.
-func (r *request) fill(c *cursor, size int64) error {
-	if c.limit == 0 {
-		return nil
+func (r *request) fill(c *cursor, size int64) {
+	if r.err != nil || c.limit == 0 {
+		return
 	}
 	// _id is unique, so the paths after it don't matter.
 	byID := len(c.order) == 0 || c.order[0].Key == "_id"
 	d := direction(len(c.order) > 0 && c.order[0] == bson.E{Key: "_id", Value: -1})
 	source := r.matching(c.collection, &c.filter, d)
 	if !byID {
-		source = r.sorted(c)
+		source = slices.Values(r.sorted(c))
 	}
 	bytes := 0
-	for found, err := range source {
-		if err != nil {
-			return err
-		}
+	for found := range source {
 		if c.skip > 0 {
 			c.skip--
 			continue
@@ -177,7 +151,7 @@ func (r *request) fill(c *cursor, size int64) error {
 			} else {
 				c.filter.end = id + "\x00"
 			}
-			return nil
+			return
 		}
 		c.ready = append(c.ready, found)
 		bytes += found.bytes
@@ -187,7 +161,6 @@ func (r *request) fill(c *cursor, size int64) error {
 		}
 	}
 	c.limit = 0
-	return nil
 }
 
 // projection compiles the projection in the named command field and returns a function that applies
@@ -224,36 +197,30 @@ func (r *request) projection(name string) func(bson.D) bson.D {
 	}
 }
 
-func count(r *request) (bson.D, error) {
-	n, err := r.countMatches(r.collection(r.name), optional(r.arguments, "query", bson.D{}))
-	return document("n", n), err
+func count(r *request) bson.D {
+	return document("n", r.countMatches(r.collection(r.name), optional(r.arguments, "query", bson.D{})))
 }
 
 // countMatches counts the documents that match the filter spec and applies the command's "skip" and
 // "limit" fields to the count.
-func (r *request) countMatches(c collection, spec bson.D) (n int, _ error) {
+func (r *request) countMatches(c collection, spec bson.D) (n int) {
 	f := r.filter(spec)
 	skip := r.count("skip", 0)
 	limit := r.limit()
-	if err := r.check(); err != nil {
-		return 0, err
-	}
-	for _, err := range r.matching(c, &f, ascending) {
-		if err != nil {
-			return 0, err
-		}
+	r.check()
+	for range r.matching(c, &f, ascending) {
 		if n++; int64(n)-skip == limit {
 			break
 		}
 	}
-	return int(max(int64(n)-skip, 0)), nil
+	return int(max(int64(n)-skip, 0))
 }
 
 // aggregate supports only the pipeline that drivers send for countDocuments. Its first three stages
 // are optional:
 //
 //	[{$match: filter}, {$skip: n}, {$limit: n}, {$group: {_id: 1, n: {$sum: 1}}}]
-func aggregate(r *request) (bson.D, error) {
+func aggregate(r *request) bson.D {
 	c := r.collection(r.name)
 	stages := required[bson.A](r.arguments, "pipeline")
 	r.ignore("cursor")
@@ -272,41 +239,39 @@ func aggregate(r *request) (bson.D, error) {
 	}
 	countAll := document("_id", 1.0, "n", document("$sum", 1.0))
 	if len(stages) > 0 || sortKey(r.take("group")) != sortKey(countAll) {
-		return nil, notImplemented.errorf("aggregate supports only the countDocuments pipeline")
+		r.fail(notImplemented.errorf("aggregate supports only the countDocuments pipeline"))
 	}
-	n, err := r.countMatches(c, optional(r.arguments, "match", bson.D{}))
+	n := r.countMatches(c, optional(r.arguments, "match", bson.D{}))
 	batch := bson.A{}
 	if n > 0 {
 		batch = append(batch, document("_id", 1, "n", n))
 	}
-	return cursorReply(0, c.namespace(), "firstBatch", batch), err
+	return cursorReply(0, c.namespace(), "firstBatch", batch)
 }
 
-func listCollections(r *request) (bson.D, error) {
-	docs, err := r.listNames(keyPrefix+r.db+"\x00", document("type", "collection", "options", bson.D{}))
-	return cursorReply(0, r.db+".$cmd.listCollections", "firstBatch", docs), err
+func listCollections(r *request) bson.D {
+	prefix := keyPrefix + r.db + "\x00"
+	exists := func(name string) bool { return r.exists(collection(prefix + name + "\x00")) }
+	docs := r.listNames(prefix, exists, document("type", "collection", "options", bson.D{}))
+	return cursorReply(0, r.db+".$cmd.listCollections", "firstBatch", docs)
 }
 
-func listDatabases(r *request) (bson.D, error) {
+func listDatabases(r *request) bson.D {
+	exists := func(name string) bool { return slices.ContainsFunc(r.collections(name), r.exists) }
 	// The cluster doesn't track sizes by prefix.
-	docs, err := r.listNames(keyPrefix, document("sizeOnDisk", int64(0), "empty", false))
-	return document("databases", docs), err
+	return document("databases", r.listNames(keyPrefix, exists, document("sizeOnDisk", int64(0), "empty", false)))
 }
 
 // listNames returns a document for each name that follows prefix and matches the command's filter.
-func (r *request) listNames(prefix string, details bson.D) (bson.A, error) {
+func (r *request) listNames(prefix string, exists func(name string) bool, details bson.D) bson.A {
 	f := r.filter(optional(r.arguments, "filter", bson.D{}))
 	r.ignore(r.name, "nameOnly", "cursor", "authorizedCollections", "authorizedDatabases")
-	if err := r.check(); err != nil {
-		return nil, err
-	}
-	names, err := r.names(prefix)
+	r.check()
 	docs := bson.A{}
-	for _, name := range names {
-		doc := append(document("name", name), details...)
-		if f.matches(doc) {
+	for _, name := range r.names(prefix) {
+		if doc := append(document("name", name), details...); f.matches(doc) && exists(name) {
 			docs = append(docs, doc)
 		}
 	}
-	return docs, err
+	return docs
 }

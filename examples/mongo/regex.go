@@ -17,21 +17,21 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// compileRegex compiles $regex. operand is a string or a bson.Regex, and options is the value of
+// regex compiles $regex. operand is a string or a bson.Regex, and options is the value of
 // $options. The condition holds for a matching string and for a stored regular expression equal to
 // this one.
-func compileRegex(operand, options any) (condition, error) {
+func (a *arguments) regex(operand, options any) condition {
 	re := regexOf(operand, options)
 	matches, err := compilePCRE(withFlags(re))
 	valid := is[string](operand) || is[bson.Regex](operand)
 	validFlags := strings.Trim(re.Options, "ims") == "" && (is[string](options) || options == missing{})
 	if !valid || !validFlags || err != nil {
-		return nil, badValue.errorf("invalid or unsupported regular expression /%.100s/%.10s", re.Pattern, re.Options)
+		a.fail(badValue.errorf("invalid or unsupported regular expression /%.100s/%.10s", re.Pattern, re.Options))
 	}
 	return anyValue(func(v any) bool {
 		text, isString := v.(string)
 		return (isString && matches(text)) || v == re
-	}), nil
+	})
 }
 
 // regexOf combines the operands of $regex and $options.
@@ -51,7 +51,7 @@ func withFlags(re bson.Regex) string { return "(?" + re.Options + ")" + re.Patte
 func literalPrefix(re bson.Regex) string {
 	tree, err := syntax.Parse(patternItem.ReplaceAllStringFunc(withFlags(re), withPCRESpaces), syntax.Perl)
 	if err != nil || tree.Op != syntax.OpConcat || len(tree.Sub) < 2 {
-		return "" // compileRegex reports the error
+		return "" // arguments.regex reports the error
 	}
 	anchor, literal := tree.Sub[0], tree.Sub[1]
 	if anchor.Op != syntax.OpBeginText || literal.Op != syntax.OpLiteral || literal.Flags&syntax.FoldCase != 0 {

@@ -32,8 +32,9 @@ func TestRegularExpressionsFollowPCRE(t *testing.T) {
 		{`\v`, "", "\r", true},
 		{`\\s`, "", `\s`, true},
 	} {
-		test, err := compileRegex(c.pattern, c.options)
-		require.NoError(t, err)
+		var args arguments
+		test := args.regex(c.pattern, c.options)
+		require.NoError(t, args.err)
 		assert.Equal(t, c.want, test([]any{c.text}), "/%s/%s on %q", c.pattern, c.options, c.text)
 	}
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -20,13 +21,22 @@ import (
 type server struct {
 	client *client.Client
 
+	// Only Sweep uses these fields.
+	listed time.Time // when it last listed the collections
+	due    map[collection]sweepPositions
+
 	mu       sync.Mutex          // guards the fields below and each session's last-use time
 	sessions map[string]*session // keyed by the id's sort key
 	cursors  map[int64]*cursor   // keyed by id; a getMore removes its cursor while it runs
 }
 
 func newServer(c *client.Client) *server {
-	return &server{client: c, sessions: map[string]*session{}, cursors: map[int64]*cursor{}}
+	return &server{
+		client:   c,
+		due:      map[collection]sweepPositions{},
+		sessions: map[string]*session{},
+		cursors:  map[int64]*cursor{},
+	}
 }
 
 // request is one attempt at a command. After a conflict, the command is retried with a new request.
@@ -39,12 +49,17 @@ type request struct {
 	name   string      // the command's name, which is the key of its first field
 	db     string
 
-	guard   uint32   // the guard that a write locks: see catalog.go
-	indexes *[]index // the indexes of the command's collection, once currentIndexes has read them
+	guard      uint32   // the guard that a write locks: see guard.go
+	indexes    *[]index // the indexes of the command's collection, once currentIndexes has read them
+	registered bool     // the guard is registered in that collection
+
+	// afterCommit, if set, is the rest of the command. It runs in transactions of its own.
+	afterCommit func(context.Context) error
 }
 
-// handler runs a command and returns the fields of its reply, except "ok".
-type handler func(*request) (bson.D, error)
+// handler runs a command and returns the fields of its reply, except "ok". They are discarded if
+// the request has recorded an error.
+type handler func(*request) bson.D
 
 // localCommands don't touch the data.
 var localCommands = map[string]handler{
@@ -53,7 +68,7 @@ var localCommands = map[string]handler{
 	"ismaster":    hello,
 	"buildInfo":   buildInfo,
 	"buildinfo":   buildInfo,
-	"ping":        func(*request) (bson.D, error) { return nil, nil },
+	"ping":        func(*request) bson.D { return nil },
 	"endSessions": endSessions,
 	"killCursors": killCursors,
 }
@@ -125,76 +140,92 @@ func checkGeneralFields(command bson.D) error {
 	return cmp.Or(args.err, read.check(), write.check())
 }
 
+// recordTimeout bounds the commands whose errors mongoose hides. They outlast an outage, because
+// the application would otherwise go on without its indexes.
+const recordTimeout = time.Hour
+
+func timeoutOf(command bson.D) time.Duration {
+	millis, _ := wholeNumber(field(command, "maxTimeMS"))
+	switch name := command[0].Key; {
+	case name == "create" || name == "createIndexes":
+		return recordTimeout
+	case millis > 0 && millis < client.DefaultTimeout.Milliseconds():
+		return time.Duration(millis) * time.Millisecond
+	}
+	return client.DefaultTimeout
+}
+
 // handle returns the reply to a command.
 func (s *server) handle(parent context.Context, command bson.D) bson.D {
-	timeout := client.DefaultTimeout
-	millis, _ := wholeNumber(field(command, "maxTimeMS"))
-	if millis > 0 && millis < timeout.Milliseconds() {
-		timeout = time.Duration(millis) * time.Millisecond
+	if len(command) == 0 {
+		return errorReply(errMalformed)
 	}
-	ctx, cancel := context.WithTimeout(parent, timeout)
+	ctx, cancel := context.WithTimeout(parent, timeoutOf(command))
 	defer cancel()
 
-	// run executes the command in txn. It may be called again after a conflict; reply holds the
-	// result of the last call.
+	// run executes the command in txn. It may be called again after a conflict; r and reply belong
+	// to the last call.
+	var r request
 	var reply bson.D
-	run := func(txn *client.Txn, failedCommits uint32) (_ bson.D, err error) {
-		reply, err = s.run(ctx, txn, guardOf(command, failedCommits), command)
-		return reply, err
+	run := func(txn *client.Txn, failedCommits uint32) (bson.D, error) {
+		r = request{server: s, ctx: ctx, txn: txn, guard: guardOf(command, failedCommits)}
+		reply = r.run(command)
+		return reply, r.err
 	}
 	var err error
 	switch {
-	case len(command) == 0:
-		err = errMalformed
 	case field(command, "txnNumber") != missing{}: // part of a session's transaction
-		err = s.inSession(ctx, command, run)
+		_, err = s.catchUp(ctx, s.inSession(ctx, command, run))
 	case dataCommands[command[0].Key] != nil: // runs in its own transaction
-		err = s.client.Run(ctx, func(txn *client.Txn) error {
-			_, err := run(txn, 0)
-			return err
-		})
-		if err == nil {
-			reply = append(reply, s.followUp(parent, command)...)
-		} else if command[0].Key == "createIndexes" {
-			err = s.recordFailedBuild(ctx, command, err)
+		for again := true; again; {
+			again, err = s.catchUp(ctx, s.client.Run(ctx, func(txn *client.Txn) error {
+				_, err := run(txn, 0)
+				return err
+			}))
 		}
 	default: // a local or unknown command needs no transaction
 		_, err = run(nil, 0)
 	}
+	if err == nil && r.afterCommit != nil {
+		err = r.afterCommit(parent)
+	}
 	if err != nil {
 		return errorReply(err)
-	}
-	if field(reply, "ok") != (missing{}) { // the command failed, but had to commit
-		return reply
 	}
 	return append(reply, document("ok", 1.0)...)
 }
 
-func (s *server) newRequest(ctx context.Context, txn *client.Txn, guard uint32, command bson.D) *request {
-	r := &request{arguments: newArguments(command), server: s, ctx: ctx, txn: txn, guard: guard, name: command[0].Key}
-	r.db = optional(r.arguments, "$db", "")
-	return r
+// catchUp takes the result of a transaction that has ended. For an outdatedError, it finishes the
+// build that the write is waiting for. It reports whether a new transaction may succeed.
+func (s *server) catchUp(ctx context.Context, result error) (again bool, _ error) {
+	outdated, isOutdated := errors.AsType[*outdatedError](result)
+	if isOutdated {
+		if err := s.build(ctx, outdated.unbuilt); err != nil && translate(err).code != duplicateKey {
+			return false, err
+		}
+	}
+	return isOutdated, result
 }
 
-// run checks a command's general fields and calls its handler. txn may be nil if the command is not
-// in dataCommands.
-func (s *server) run(ctx context.Context, txn *client.Txn, guard uint32, command bson.D) (bson.D, error) {
-	r := s.newRequest(ctx, txn, guard, command)
-	if err := checkGeneralFields(command); err != nil {
-		return nil, err
-	}
+// run checks a command's general fields and calls its handler.
+func (r *request) run(command bson.D) bson.D {
+	r.arguments, r.name = newArguments(command), command[0].Key
+	r.db = optional(r.arguments, "$db", "")
+	r.fail(checkGeneralFields(command))
 	if field(command, "txnNumber") != (missing{}) {
-		r.owner = txn
-	}
-	if run := localCommands[r.name]; run != nil {
-		return run(r)
+		r.owner = r.txn
 	}
 	run := dataCommands[r.name]
-	if run == nil {
-		return nil, commandNotFound.errorf("no such command: '%.100s'", r.name)
+	switch {
+	case localCommands[r.name] != nil:
+		run = localCommands[r.name]
+	case run == nil:
+		r.fail(commandNotFound.errorf("no such command: '%.100s'", r.name))
+	case !isName(r.db) || strings.Contains(r.db, "."):
+		r.fail(invalidNamespace.errorf("invalid database name: %.100q", r.db))
 	}
-	if !isName(r.db) || strings.Contains(r.db, ".") {
-		return nil, invalidNamespace.errorf("invalid database name: %.100q", r.db)
+	if r.err != nil {
+		return nil
 	}
 	r.ignore(generalFields...)
 	return run(r)
@@ -208,7 +239,7 @@ func isName(name string) bool {
 
 // hello tells a driver what kind of server this is. The front claims to be a single server, because
 // a replica set member would have to support retryable writes.
-func hello(*request) (bson.D, error) {
+func hello(*request) bson.D {
 	return document(
 		"helloOk", true,
 		"isWritablePrimary", true,
@@ -220,11 +251,11 @@ func hello(*request) (bson.D, error) {
 		"maxWriteBatchSize", 1000, // so that a batch and its index entries usually fit in a transaction
 		"logicalSessionTimeoutMinutes", int(sessionTTL.Minutes()),
 		"localTime", time.Now(),
-	), nil
+	)
 }
 
-func buildInfo(*request) (bson.D, error) {
-	return document("version", "7.0.0", "versionArray", bson.A{7, 0, 0, 0}, "modules", bson.A{}), nil
+func buildInfo(*request) bson.D {
+	return document("version", "7.0.0", "versionArray", bson.A{7, 0, 0, 0}, "modules", bson.A{})
 }
 
 // arguments holds the unread fields of a command or statement. Reading a field removes it, and the
@@ -289,12 +320,6 @@ func (a *arguments) count(name string, fallback int64) int64 {
 		a.fail(badValue.errorf("the field '%s' must be a non-negative integer", name))
 	}
 	return n
-}
-
-func (a *arguments) filter(spec bson.D) filter {
-	f, err := compileFilter(spec)
-	a.fail(err)
-	return f
 }
 
 // collection returns the collection named by a field.

@@ -69,7 +69,7 @@ func (s *server) inSession(ctx context.Context, command bson.D, run runner) erro
 			"Transaction numbers are only allowed in transactions here: use retryWrites=false"))
 	}
 	name := command[0].Key
-	if name == "commitTransaction" { // server.run checks the other commands
+	if name == "commitTransaction" { // request.run checks the other commands
 		args.fail(checkGeneralFields(command))
 	}
 
@@ -185,19 +185,13 @@ func (s *server) session(id string) (*session, error) {
 
 // endSessions discards sessions. Their open transactions don't need a rollback, because a Txn
 // buffers its writes in the front's memory until it commits.
-func endSessions(r *request) (bson.D, error) {
+func endSessions(r *request) bson.D {
 	r.server.mu.Lock()
 	defer r.server.mu.Unlock()
 	for _, id := range required[bson.A](r.arguments, r.name) {
 		delete(r.server.sessions, sortKey(id))
 	}
-	return nil, r.err
-}
-
-// Sweep implements front.Server. It frees what drivers have abandoned.
-func (s *server) Sweep(context.Context) (more bool, _ error) {
-	s.expire(time.Now())
-	return false, nil
+	return nil
 }
 
 // expire discards expired cursors and sessions and aborts expired transactions.

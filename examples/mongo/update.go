@@ -30,27 +30,22 @@ type change struct {
 	operand any
 }
 
-// compileUpdate compiles a replacement such as {a: 1}, or operators such as {$set: {a: 1}}.
-func compileUpdate(spec bson.D) (update, error) {
+// update compiles a replacement such as {a: 1}, or operators such as {$set: {a: 1}}.
+func (a *arguments) update(spec bson.D) update {
 	if !isOperators(spec) {
 		if slices.ContainsFunc(spec, func(e bson.E) bool { return strings.HasPrefix(e.Key, "$") }) {
-			return update{}, dollarPrefixedField.errorf("a replacement can't have operators")
+			a.fail(dollarPrefixedField.errorf("a replacement can't have operators"))
 		}
-		return update{replacement: append(bson.D{}, spec...)}, nil
+		return update{replacement: append(bson.D{}, spec...)}
 	}
 	var u update
 	for _, op := range spec {
 		fields, isDoc := op.Value.(bson.D)
 		if !isDoc || !slices.Contains(updateOperators, op.Key) {
-			return update{}, failedToParse.errorf("unknown or unsupported update operator, or an invalid operand: %s",
-				op.Key)
+			a.fail(failedToParse.errorf("unknown or unsupported update operator, or an invalid operand: %s", op.Key))
 		}
 		for _, e := range fields {
-			c, err := compileChange(op.Key, e.Key, e.Value)
-			if err != nil {
-				return update{}, err
-			}
-			u.changes = append(u.changes, c)
+			u.changes = append(u.changes, a.change(op.Key, e.Key, e.Value))
 		}
 	}
 
@@ -62,69 +57,64 @@ func compileUpdate(spec bson.D) (update, error) {
 		previous, path := u.changes[i-1].path, u.changes[i].path
 		overlap := len(previous) <= len(path) && slices.Equal(previous, path[:len(previous)])
 		if overlap {
-			return update{}, conflictingUpdate.errorf("the update changes %s twice", strings.Join(path, "."))
+			a.fail(conflictingUpdate.errorf("the update changes %s twice", strings.Join(path, ".")))
 		}
 	}
-	return u, nil
+	return u
 }
 
-func compileChange(op, path string, operand any) (change, error) {
+func (a *arguments) change(op, path string, operand any) change {
 	c := change{op, strings.Split(path, "."), operand}
 	switch {
 	case slices.Contains(c.path, ""):
-		return c, emptyFieldName.errorf("the path %q has an empty component", path)
+		a.fail(emptyFieldName.errorf("the path %q has an empty component", path))
 	case strings.Contains("."+path, ".$") || len(c.path) > maxDepth: // a positional part begins with $
-		return c, notImplemented.errorf(
-			"positional operators and paths with more than %d components are not supported: %.100s", maxDepth, path)
+		a.fail(notImplemented.errorf(
+			"positional operators and paths with more than %d components are not supported: %.100s", maxDepth, path))
 	case op == "$inc" && sortKey(operand)[0] != rankNumber: // the first byte of a sort key is the type
-		return c, typeMismatch.errorf("$inc needs a number for %s", path)
+		a.fail(typeMismatch.errorf("$inc needs a number for %s", path))
 	}
 	if op != "$push" && op != "$addToSet" {
-		return c, nil
+		return c
 	}
 
 	// For these two operators, convert the operand to an array of elements to add.
 	if !isOperators(operand) {
 		c.operand = bson.A{operand}
-		return c, nil
+		return c
 	}
 	modifiers := operand.(bson.D)
 	each, isArray := field(modifiers, "$each").(bson.A)
 	if !isArray || len(modifiers) > 1 {
-		return c, badValue.errorf("%s supports only $each, with an array", op)
+		a.fail(badValue.errorf("%s supports only $each, with an array", op))
 	}
 	c.operand = each
-	return c, nil
+	return c
 }
 
 // apply returns an updated copy of old. inserts is true for an upsert that found no document. In
 // that case, old has only the fields that the filter requires, and $setOnInsert applies.
 func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	id := field(old, "_id")
-	var value any = old
+	doc := old
 	if u.replacement != nil {
-		value = withID(u.replacement, id)
+		doc = withID(u.replacement, id)
 	}
 	padded := 0
 	for _, c := range u.changes {
 		if c.op == "$setOnInsert" && !inserts {
 			continue
 		}
-		var err error
-		if value, err = c.apply(value, c.path, &padded); err != nil {
+		value, err := c.apply(doc, c.path, &padded)
+		if err != nil {
 			return nil, err
 		}
+		doc = value.(bson.D)
 	}
-	doc := value.(bson.D)
-	newID := field(doc, "_id")
-	hadID := id != missing{}
-	if hadID {
-		idIsGone := newID == missing{}
-		if idIsGone || sortKey(newID) != sortKey(id) {
-			return nil, immutableField.errorf("the update would change _id")
-		}
+	if newID := field(doc, "_id"); !is[missing](id) && (is[missing](newID) || sortKey(newID) != sortKey(id)) {
+		return nil, immutableField.errorf("the update would change _id")
 	}
-	return withID(doc, missing{}), nil
+	return doc, nil
 }
 
 // rewrites reports whether MongoDB writes doc and counts it as modified even though u doesn't
@@ -163,19 +153,17 @@ func (u update) upsert(f filter) (bson.D, error) {
 	if u.replacement != nil {
 		equalities = slices.DeleteFunc(slices.Clone(equalities), func(e bson.E) bool { return e.Key != "_id" })
 	}
-	setEqualities, err := compileUpdate(document("$set", append(bson.D{}, equalities...)))
-	if err != nil {
-		return nil, notSingleValueField.errorf("the filter doesn't describe one document to insert: %v", err)
-	}
-	var doc any = bson.D{}
-	padded := 0
-	for _, c := range setEqualities.changes {
-		if doc, err = c.apply(doc, c.path, &padded); err != nil {
-			return nil, err
-		}
+	var args arguments
+	setEqualities := args.update(document("$set", append(bson.D{}, equalities...)))
+	if args.err != nil {
+		return nil, notSingleValueField.errorf("the filter doesn't describe one document to insert: %v", args.err)
 	}
 	const inserts = true
-	return u.apply(doc.(bson.D), inserts)
+	doc, err := setEqualities.apply(bson.D{}, inserts)
+	if err == nil {
+		doc, err = u.apply(doc, inserts)
+	}
+	return withID(doc, missing{}), err
 }
 
 // apply returns a copy of value with the change made at path, which is the part of c.path that
@@ -293,26 +281,24 @@ func (c change) add(old any) (any, error) {
 	}
 	oldInt, _ := wholeNumber(old)
 	operandInt, _ := wholeNumber(c.operand)
-	oldFloat, oldIsFloat := old.(float64)
-	operandFloat, operandIsFloat := c.operand.(float64)
-	_, oldIsInt32 := old.(int32)
-	_, operandIsInt32 := c.operand.(int32)
-	bothInt32 := oldIsInt32 && operandIsInt32
 	sum := oldInt + operandInt
-	fitsInt32 := math.MinInt32 <= sum && sum <= math.MaxInt32
 	switch {
-	case oldIsFloat && operandIsFloat:
-		return oldFloat + operandFloat, nil
-	case oldIsFloat:
-		return oldFloat + float64(operandInt), nil
-	case operandIsFloat:
-		return float64(oldInt) + operandFloat, nil
+	case is[float64](old) || is[float64](c.operand):
+		return asFloat(old) + asFloat(c.operand), nil
 	case cmp.Compare(sum, oldInt) != cmp.Compare(operandInt, 0):
 		// The sum moved in the opposite direction to the operand's sign, so it wrapped around.
 		return nil, badValue.errorf("$inc overflows at %s", strings.Join(c.path, "."))
-	case bothInt32 && fitsInt32:
+	case is[int32](old) && is[int32](c.operand) && sum == int64(int32(sum)):
 		return int32(sum), nil
 	default:
 		return sum, nil
 	}
+}
+
+func asFloat(number any) float64 {
+	if f, isFloat := number.(float64); isFloat {
+		return f
+	}
+	n, _ := wholeNumber(number)
+	return float64(n)
 }

@@ -19,9 +19,10 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
-	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/x/bsonx/bsoncore"
+	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/wiremessage"
 )
 
 const (
@@ -51,11 +52,8 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 		if _, err := io.ReadFull(conn, header); err != nil {
 			return
 		}
-		// The header consists of four 4-byte numbers. Only replies use the third.
-		messageLength := int32(little.Uint32(header))
+		messageLength, id, _, opcode, _, _ := wiremessage.ReadHeader(header)
 		length := int64(messageLength) - headerBytes // the length of the body
-		id := little.Uint32(header[4:])
-		opcode := little.Uint32(header[12:])
 		hasFlags := length >= 4
 		knownOpcode := opcode == opMsg || opcode == opQuery
 		if !hasFlags || !knownOpcode {
@@ -90,30 +88,24 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 }
 
 // encodeReply returns the complete reply message for a request with the given opcode and id.
-func encodeReply(opcode, requestID uint32, reply bson.D) []byte {
+func encodeReply(opcode wiremessage.OpCode, requestID int32, reply bson.D) []byte {
 	doc, err := bson.Marshal(reply)
 	if err != nil {
 		return encodeReply(opcode, requestID, errorReply(invalidBSON.errorf("encode the reply: %v", err)))
 	}
-	// start is the part of the body before the document.
-	start := make([]byte, 5) // OP_MSG: no flags (4 bytes), and a section of kind 0
+	body := append(make([]byte, 5), doc...) // OP_MSG: no flags (4 bytes), and a section of kind 0
 	if opcode == opQuery {
 		// OP_REPLY: 16 zero bytes for flags, cursor and offset, then the number of documents.
-		opcode = opReply
-		start = little.AppendUint32(make([]byte, 16), 1)
+		opcode, body = opReply, append(little.AppendUint32(make([]byte, 16), 1), doc...)
 	}
-	var header []byte
-	length := uint32(headerBytes + len(start) + len(doc))
 	const ownID = 0 // nothing responds to a reply
-	for _, n := range []uint32{length, ownID, requestID, opcode} {
-		header = little.AppendUint32(header, n)
-	}
-	return slices.Concat(header, start, doc)
+	length := int32(headerBytes + len(body))
+	return append(wiremessage.AppendHeader(nil, length, ownID, requestID, opcode), body...)
 }
 
 // parseMessage returns the command in a message. body is everything after the header and must
 // contain at least the 4 flag bytes.
-func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
+func parseMessage(opcode wiremessage.OpCode, body []byte) (command bson.D, err error) {
 	flags, rest := little.Uint32(body), body[4:]
 	switch {
 	case len(body) > maxMessageBytes:
@@ -151,7 +143,7 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 
 // findCommand returns the bytes of a message from the start of its command, without checking them.
 // The result is empty if there is no command. It takes the same arguments as parseMessage.
-func findCommand(opcode uint32, body []byte) bson.Raw {
+func findCommand(opcode wiremessage.OpCode, body []byte) bson.Raw {
 	rest := body[4:]
 	if opcode == opQuery {
 		_, rest, _ = bytes.Cut(rest, []byte{0}) // the collection; 8 bytes for skip and limit follow
@@ -169,14 +161,11 @@ func findCommand(opcode uint32, body []byte) bson.Raw {
 // cutSized splits b after its first part, a length-prefixed document or section.
 func cutSized(b []byte) (part, rest []byte, err error) {
 	const minBytes = 5 // the length and a trailing zero
-	if len(b) < minBytes {
+	part, rest, complete := bsoncore.ReadDocument(b)
+	if !complete || len(part) < minBytes {
 		return nil, nil, errMalformed
 	}
-	size := int64(little.Uint32(b))
-	if size < minBytes || size > int64(len(b)) {
-		return nil, nil, errMalformed
-	}
-	return b[:size], b[size:], nil
+	return part, rest, nil
 }
 
 // cutArray decodes the kind 1 section at the start of b. It returns the section as a command field,

@@ -7,6 +7,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,14 +96,10 @@ func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer)
 		phaseBegins := second == 0 || p != schedule[second-1]
 		if phaseBegins {
 			fmt.Fprintf(progress, "%2d s of %d: %s\n", second, len(schedule), p)
-			if err := end(); err != nil {
-				return outcome{}, err
+			err := cmp.Or(end(), ctx.Err())
+			if err == nil {
+				end, err = d.faults(ctx, p)
 			}
-			if err := ctx.Err(); err != nil {
-				return outcome{}, err
-			}
-			var err error
-			end, err = d.faults(ctx, p)
 			if err != nil {
 				return outcome{}, err
 			}

@@ -167,16 +167,13 @@ func (l *load) outcome(ctx context.Context) (outcome, error) {
 			continue
 		}
 		created[order.Cart]++
-		if created[order.Cart] > 1 {
-			o.duplicates++
+		if order.State == Paid {
+			paid[order.Cart]++
 		}
-		if order.State != Paid {
-			continue
-		}
-		paid[order.Cart]++
-		if paid[order.Cart] > 1 {
-			o.doublePayments++
-		}
+	}
+	for cart := range created {
+		o.duplicates += created[cart] - 1
+		o.doublePayments += max(paid[cart]-1, 0)
 	}
 	o.cents, err = l.service.Sum(ctx)
 	return o, err

@@ -29,7 +29,6 @@ import (
 	"io"
 	"log"
 	"os"
-	"os/signal"
 	"syscall"
 	"time"
 
@@ -44,8 +43,8 @@ type config struct {
 }
 
 func main() {
-	log.SetFlags(0)
-	log.SetPrefix("orders: ")
+	ctx, stop := front.Start("orders", syscall.SIGHUP)
+	defer stop()
 	var cfg config
 	flag.StringVar(&cfg.program, "kv", "bin/tinykv", "`path` to the server binary, built by make orders")
 	flag.StringVar(&cfg.scheduler, "scheduler", "",
@@ -60,9 +59,6 @@ func main() {
 		log.Fatal("expected no arguments, a -rate from 1 to 10000, and a positive -timeout: see -help")
 	}
 
-	front.SurviveBrokenPipe()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	defer stop()
 	outcomes, err := run(ctx, cfg, os.Stdout)
 	switch {
 	case ctx.Err() != nil:
@@ -90,16 +86,12 @@ func run(ctx context.Context, cfg config, progress io.Writer) (none [2]outcome, 
 	var db database
 	if cfg.scheduler == "" {
 		db, err = m.start(ctx, machineCount)
-		if err != nil {
-			return none, err
-		}
-	} else {
-		db.client, err = front.Connect(ctx, cfg.scheduler)
-		if err != nil {
-			return none, err
-		}
+	} else if db.client, err = front.Connect(ctx, cfg.scheduler); err == nil {
 		defer db.client.Close()
 		fmt.Fprintln(progress, "no faults are injected into your cluster: pause and kill its leader yourself")
+	}
+	if err != nil {
+		return none, err
 	}
 
 	units, err := m.startUnits(ctx, cfg.timeout)

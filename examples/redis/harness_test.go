@@ -32,13 +32,18 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// startFrontProcess starts a front in its own process so that a test can kill it. It also returns
-// the front's address.
-func startFrontProcess(t *testing.T, cluster testcluster.Cluster) (*launcher.Process, string) {
+// launchFront starts a front in its own process so that a test can kill it.
+func launchFront(t *testing.T, cluster testcluster.Cluster, flags ...string) *launcher.Process {
 	process, err := launcher.Start(launcher.Program{Env: []string{beFront + "=1"}}, filepath.Join(t.TempDir(), "log"),
-		"-scheduler", cluster.SchedulerAddr(), "-addr", "127.0.0.1:0")
+		append(flags, "-scheduler", cluster.SchedulerAddr(), "-addr", "127.0.0.1:0")...)
 	require.NoError(t, err)
 	t.Cleanup(process.Kill)
+	return process
+}
+
+// startFrontProcess is like launchFront, but waits for the front and returns its address.
+func startFrontProcess(t *testing.T, cluster testcluster.Cluster, flags ...string) (*launcher.Process, string) {
+	process := launchFront(t, cluster, flags...)
 	ready, err := process.AwaitReady(t.Context())
 	require.NoError(t, err)
 	return process, ready["addr"]

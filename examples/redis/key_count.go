@@ -2,13 +2,13 @@
 // each gap (layout.go) has its own counters. A transaction that creates a key has to conflict on
 // that key's gap anyway.
 //
-// The counters include an expired key until it is deleted, and never include a placeholder. Keys
-// that were stored before there were counters are covered by the base pair:
+// The counters include an expired key until it is deleted, and never include a placeholder. The
+// base pair covers the keys that an earlier release has created or deleted without counting them:
 //
 //	stored keys = base + the sum over all gaps
 //
-// Every transaction changes both sides equally. The base is therefore a constant, which can be
-// computed from any snapshot without blocking writers.
+// Every transaction changes both sides equally. The base is therefore a constant, which Rebuild can
+// compute from any snapshot without blocking writers.
 
 package main
 
@@ -24,8 +24,8 @@ import (
 	"tinykv/kv/client"
 )
 
-// baseTimeout is how long the sweeper may take to read all keys.
-const baseTimeout = time.Hour
+// rebuildTimeout is how long Rebuild may take to read all keys.
+const rebuildTimeout = time.Hour
 
 // keyCounts holds a number of keys for each database. The numbers in a gap may be negative, because
 // a deleted key may have been counted in the base.
@@ -85,51 +85,39 @@ func (t *transaction) saveCounts() {
 	t.unsavedCounts = map[string]keyCounts{}
 }
 
-// storedKeys returns the number of stored keys, including expired ones. If the base pair is
-// missing, it reads all keys and writes that pair.
-func (t *transaction) storedKeys() (counts keyCounts) {
+// sumOfGaps returns the total of all gaps' counts.
+func (t *transaction) sumOfGaps() (counts keyCounts) {
 	t.saveCounts()
 	for _, pair := range t.scan(withPrefix(gapPrefix), ascending, gapCount) {
 		t.addCounts(&counts, pair.Value)
 	}
-	if base := t.get(baseKey)[0]; base != nil {
-		t.addCounts(&counts, base)
-		return counts
-	}
-	found := t.countByReading()
-	var base keyCounts
-	for db := range base {
-		base[db] = found[db] - counts[db]
-	}
-	t.asUpkeep(func() { t.set(baseKey, base.encode()) })
-	return found
-}
-
-// countByReading counts the stored keys. It keeps only one page of them in memory.
-func (t *transaction) countByReading() (counts keyCounts) {
-	all := withPrefix(metaPrefix)
-	for pair, err := range t.txn.All(t.ctx, client.ScanOptions{Start: []byte(all.start), End: []byte(all.end)}) {
-		m, valid := decodeMeta(pair.Value)
-		switch db := databaseOf(string(pair.Key)); {
-		case err != nil:
-			t.abort(err)
-		case !valid || db >= databases:
-			t.abort(errForeignPair(metaPrefix))
-		case m.exists():
-			counts[db]++
-		}
-	}
 	return counts
 }
 
-// ensureBase writes the base pair if it is missing. DBSIZE does that too, but it would time out on
-// a large database.
-func (s *server) ensureBase(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, baseTimeout)
+// Rebuild implements front.Server. It counts the stored keys and corrects the base. Sorted sets
+// need nothing: a front that doesn't maintain rank trees refuses the sets that have one.
+func (s *server) Rebuild(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, rebuildTimeout)
 	defer cancel()
 	return s.client.Run(ctx, func(txn *client.Txn) error {
+		var base keyCounts
+		all := withPrefix(metaPrefix)
+		for pair, err := range txn.All(ctx, client.ScanOptions{Start: []byte(all.start), End: []byte(all.end)}) {
+			m, valid := decodeMeta(pair.Value)
+			switch db := databaseOf(string(pair.Key)); {
+			case err != nil:
+				return err
+			case !valid || db >= databases:
+				return errForeignPair(metaPrefix)
+			case m.exists():
+				base[db]++
+			}
+		}
 		t := s.newTransaction(ctx, txn)
-		t.storedKeys()
+		for db, counted := range t.sumOfGaps() {
+			base[db] -= counted
+		}
+		t.set(baseKey, base.encode())
 		return t.err
 	})
 }
@@ -144,5 +132,7 @@ func dbSize(c *call) reply {
 		}
 	}
 	c.t.deleteIfExpired(expired)
-	return integer(c.t.storedKeys()[c.db])
+	counts := c.t.sumOfGaps()
+	c.t.addCounts(&counts, c.t.get(baseKey)[0])
+	return integer(counts[c.db])
 }

@@ -53,6 +53,7 @@ func TestDBSizeAgreesWithKeys(t *testing.T) {
 		f.do(randomKeyCommand(random, keyCommands))
 		if step%20 == 10 {
 			f.dropCounts()
+			require.NoError(t, newServer(f.kv).Rebuild(t.Context()))
 		}
 		database := fmt.Sprint("select ", random.IntN(2))
 		f.requireExactCount(database, randomKeyCommand(random, inBlocks), randomKeyCommand(random, inBlocks))
@@ -72,7 +73,7 @@ func TestBaseIsExactThoughKeysChangeWhileItIsComputed(t *testing.T) {
 			}
 		})
 	}
-	sweepAll(t, f.kv)
+	require.NoError(t, newServer(f.kv).Rebuild(t.Context()))
 	writers.Wait()
 	require.Len(t, storedPairs(t, f.kv, baseKey), 1)
 	f.requireExactCount()
@@ -82,7 +83,6 @@ func TestDBSizeScansOnlyTheGaps(t *testing.T) {
 	const size = 3 * gapCount
 	s := startScanCounter(t)
 	s.do(withMany("mset", "k%d v", size))
-	sweepAll(t, s.kv) // writes the base
 	s.pairs.Store(0)
 	assert.Equal(t, integer(size), s.do("dbsize"))
 	assert.LessOrEqual(t, s.pairs.Load(), int64(gapCount))

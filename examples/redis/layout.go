@@ -27,7 +27,12 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+
+	"tinykv/examples/internal/front"
 )
+
+// layoutVersion must increase with each change that an earlier front would get wrong.
+const layoutVersion = 2
 
 const (
 	metaPrefix    = "redis/m"
@@ -155,9 +160,8 @@ func decodeMeta(b []byte) (m meta, valid bool) {
 	return m, true
 }
 
-// encodeInt encodes n as 8 bytes that sort in numeric order. It flips the sign bit so that negative
-// numbers come first.
-func encodeInt(n int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(n)^1<<63)) }
+var encodeInt, encodeScore = front.OrderedInt, front.OrderedFloat
+
 func decodeInt(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ 1<<63) }
 
 // hashBits is the size of a hash. Some clients keep a scan cursor in a float64, which can represent

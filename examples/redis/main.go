@@ -34,5 +34,6 @@ import (
 )
 
 func main() {
-	front.Main("redis", "6380", "redis-cli -p %s", func(c *client.Client) front.Server { return newServer(c) })
+	front.Main("redis", "6380", "redis-cli -p %s", layoutVersion,
+		func(c *client.Client) front.Server { return newServer(c) })
 }

@@ -96,11 +96,7 @@ func (c *call) score(text string) float64 {
 // formatScore formats a score as Redis does: with up to 17 significant digits, or as "inf" or
 // "-inf".
 func formatScore(f float64) string {
-	if math.IsInf(f, 0) {
-		text := strconv.FormatFloat(f, 'g', -1, 64) // "+Inf" or "-Inf"
-		return strings.TrimPrefix(strings.ToLower(text), "+")
-	}
-	return strconv.FormatFloat(f, 'g', 17, 64)
+	return strings.TrimPrefix(strings.ToLower(strconv.FormatFloat(f, 'g', 17, 64)), "+")
 }
 
 // formatScannedScore formats large integers without an exponent, as ZSCAN does for a small sorted

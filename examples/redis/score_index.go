@@ -11,16 +11,7 @@ import (
 	"slices"
 )
 
-// encodeScore returns 8 bytes that sort in the same order as the scores. It relies on IEEE 754: the
-// bits of a non-negative float, read as an integer, increase with its value.
-func encodeScore(f float64) string {
-	bits := int64(math.Float64bits(math.Abs(f)))
-	if f < 0 {
-		bits = -bits
-	}
-	return encodeInt(bits)
-}
-
+// decodeScore is the inverse of encodeScore.
 func decodeScore(encoded string) float64 {
 	bits := decodeInt([]byte(encoded))
 	if bits < 0 {

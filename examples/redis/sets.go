@@ -26,12 +26,10 @@ func (c *call) addMembers(o *object, members ...string) int64 {
 
 func smisMember(c *call) reply {
 	known := c.getFields(c.collection(c.args[0], kindSet), c.args[1:]...)
-	var answers []reply
-	for _, member := range c.args[1:] {
+	return c.replyForEach(c.args[1:], func(member string) reply {
 		_, found := known[member]
-		answers = append(answers, boolean(found))
-	}
-	return array(answers...)
+		return boolean(found)
+	})
 }
 
 // spop removes random members. Members are stored in hash order, so it takes the ones that follow a
@@ -51,13 +49,10 @@ func spop(c *call) reply {
 		members = append(members, o.fields().name(pair.Key))
 		c.removeField(o, o.fields().name(pair.Key))
 	}
-	switch {
-	case counted:
+	if counted {
 		return c.asSet(bulks(members))
-	case len(members) == 0:
-		return c.null()
 	}
-	return bulk(members[0])
+	return c.firstOf(members)
 }
 
 func smove(c *call) reply {

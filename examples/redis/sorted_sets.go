@@ -65,10 +65,7 @@ func zadd(c *call) reply {
 	for i, name := range names {
 		score := scores[i]
 		oldEncoded, found := known[name]
-		if found && has["nx"] {
-			continue
-		}
-		if !found && has["xx"] {
+		if found && has["nx"] || !found && has["xx"] {
 			continue
 		}
 		if found {

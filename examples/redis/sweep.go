@@ -36,10 +36,6 @@ func (s *server) Sweep(ctx context.Context) (more bool, err error) {
 		s.swept = next
 	default:
 		s.swept = sweepPosition{}
-		if !s.hasBase {
-			err = s.ensureBase(ctx)
-			s.hasBase = err == nil
-		}
 	}
 	return more, err
 }

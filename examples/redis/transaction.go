@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 
+	"tinykv/examples/internal/front"
 	"tinykv/kv/client"
 )
 
@@ -19,9 +20,6 @@ const (
 	latchCount = 4096
 	// maxKeyBytes is the cluster's key size limit.
 	maxKeyBytes = 8 << 10
-	// logicalBits is the number of low bits in a timestamp that hold a counter. The rest hold Unix
-	// time in milliseconds.
-	logicalBits = 18
 )
 
 var (
@@ -35,7 +33,6 @@ type server struct {
 	latches [latchCount]chan struct{} // indexed by key hash; a latch is held while its channel is full
 	config  sync.Map                  // settings changed by CONFIG SET
 	swept   sweepPosition             // used only by Sweep
-	hasBase bool                      // used only by Sweep: the base pair is known to exist
 	shape   treeShape
 }
 
@@ -195,7 +192,7 @@ func (s *server) newTransaction(ctx context.Context, txn *client.Txn) *transacti
 		server:        s,
 		ctx:           ctx,
 		txn:           txn,
-		now:           int64(txn.StartTS() >> logicalBits),
+		now:           front.Now(txn),
 		metas:         map[string][]byte{},
 		unsavedCounts: map[string]keyCounts{},
 	}

@@ -38,25 +38,33 @@ type Server interface {
 	ServeConn(ctx context.Context, conn net.Conn)
 	// Sweep performs one step of the server's background work and reports whether more is due.
 	Sweep(ctx context.Context) (more bool, err error)
+	// Rebuild computes the derived data anew, such as indexes and counts. The stored data may have
+	// any earlier layout, and other fronts of this release may be serving it.
+	Rebuild(ctx context.Context) error
+}
+
+// Now returns the time of a transaction's snapshot, in Unix milliseconds. Unlike the fronts'
+// clocks, it is the same for all of them.
+func Now(txn *client.Txn) int64 {
+	const logicalBits = 18 // the low bits of a timestamp hold a counter
+	return int64(txn.StartTS() >> logicalBits)
 }
 
 // Main runs a front until it is interrupted. Each log line is prefixed with name, and port is the
 // default port. try is a client command that Main suggests to the user, with %s in place of the
-// port, such as "redis-cli -p %s".
-func Main(name, port, try string, newServer func(*client.Client) Server) {
-	log.SetFlags(0)
-	log.SetPrefix(name + ": ")
+// port, such as "redis-cli -p %s". version is the version of the front's layout.
+func Main(name, port, try string, version int, newServer func(*client.Client) Server) {
+	ctx, stop := Start(name)
+	defer stop()
 	scheduler := flag.String("scheduler", cmp.Or(os.Getenv("TINYKV_SCHEDULER"), "127.0.0.1:2379"),
 		"`address` of the cluster's scheduler; TINYKV_SCHEDULER sets the default")
 	addr := flag.String("addr", "127.0.0.1:"+port, "`address` to listen on; there is no authentication")
+	rebuild := flag.Bool("rebuild", false, "rebuild the indexes and counts before serving, as an upgrade does")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		log.Fatalf("unexpected argument %q: -help lists the flags", flag.Arg(0))
 	}
 
-	SurviveBrokenPipe()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
 	c, err := Connect(ctx, *scheduler)
 	if err != nil {
 		log.Fatal(err)
@@ -67,11 +75,17 @@ func Main(name, port, try string, newServer func(*client.Client) Server) {
 		log.Fatalf("%v: choose another address with -addr (or ADDR= with make)", err)
 	}
 
+	s, stored := newServer(c), layout{c, name, version}
+	if err := stored.upgrade(ctx, s, *rebuild); err != nil {
+		log.Fatal(err)
+	}
+	go stored.watch(ctx)
+
 	_, actualPort, _ := net.SplitHostPort(listener.Addr().String())
 	fmt.Printf("ready addr=%s scheduler=%s\n", listener.Addr(), *scheduler)
 	fmt.Printf("There is no authentication: any program that can reach this address can read and change the data.\n")
 	fmt.Printf("Try:  "+try+"\nctrl-C stops this front end. The data stays in the cluster.\n", actualPort)
-	Serve(ctx, listener, newServer(c))
+	Serve(ctx, listener, s)
 }
 
 // listen listens on addr. It rejects an empty address, which would mean every interface.
@@ -82,10 +96,15 @@ func listen(addr string) (net.Listener, error) {
 	return net.Listen("tcp", addr)
 }
 
-// SurviveBrokenPipe makes a write to a closed output fail instead of killing the process. If the
-// output is piped to a program such as tee, ctrl-C kills that program first, and this one must
-// still shut down cleanly.
-func SurviveBrokenPipe() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
+// Start prefixes each log line with name, and returns a context that ends at ctrl-C, SIGTERM or one
+// of the other signals. A write to a closed output fails instead of killing the process: if the
+// output is piped to tee, ctrl-C kills tee first, and this program must still shut down cleanly.
+func Start(name string, others ...os.Signal) (context.Context, context.CancelFunc) {
+	log.SetFlags(0)
+	log.SetPrefix(name + ": ")
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	return signal.NotifyContext(context.Background(), append(others, os.Interrupt, syscall.SIGTERM)...)
+}
 
 // Connect returns a client for a cluster once its scheduler has responded. scheduler may list
 // several addresses.
