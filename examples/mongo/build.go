@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"hash/crc32"
 	"log"
 	"math"
 	"slices"
@@ -49,6 +50,9 @@ func (s *server) build(ctx context.Context, x index) error {
 // documents have duplicates. Any other failure leaves the index unbuilt.
 func (s *server) buildStep(ctx context.Context, x *index) error {
 	c := x.collection
+	latch := &s.building[crc32.ChecksumIEEE([]byte(x.id))%uint32(len(s.building))]
+	latch.Lock()
+	defer latch.Unlock()
 	var dropped error // why the index is gone
 	err := s.step(ctx, func(r *request, size int) {
 		indexes := r.currentIndexes(c)

@@ -205,6 +205,24 @@ func TestInsertFinishesTheBuildOfAFrontThatHasDied(t *testing.T) {
 	assertDuplicate(t, run(t, s, "test", insertOf("email", 2*batchSize-1)))
 }
 
+func TestWaitingInsertsDoNotRepeatEachOthersBatches(t *testing.T) {
+	cluster := testcluster.Start(t, 1)
+	insertMany(t, newServer(cluster.Client), 3*batchSize)
+	abandonBuild(t, cluster, uniqueIndex(byEmail))
+	var batches atomic.Int64
+	s := watchedFront(t, cluster, func(p *kvrpcpb.PrewriteRequest) {
+		if writesCatalog(p) {
+			batches.Add(1)
+		}
+	})
+	var all sync.WaitGroup
+	for i := range 20 {
+		all.Go(func() { assert.Equal(t, 1, field(run(t, s, "test", insertOf("email", fmt.Sprint(i))), "n")) })
+	}
+	all.Wait()
+	assert.Less(t, batches.Load(), int64(10))
+}
+
 func TestTransactionFinishesAnAbandonedBuildAndIsRetried(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	s := newServer(cluster.Client)

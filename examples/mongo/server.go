@@ -19,7 +19,8 @@ import (
 
 // server is one front.
 type server struct {
-	client *client.Client
+	client   *client.Client
+	building [256]sync.Mutex // by index id; concurrent steps of a build would all work on the same batch
 
 	// Only Sweep uses these fields.
 	listed time.Time // when it last listed the collections
