@@ -76,7 +76,9 @@ func Main(name, port, try string, version int, newServer func(*client.Client) Se
 	}
 
 	s, stored := newServer(c), layout{c, name, version}
-	if err := stored.upgrade(ctx, s, *rebuild); err != nil {
+	if err := stored.upgrade(ctx, s, *rebuild); ctx.Err() != nil {
+		return // the next start repeats an interrupted upgrade
+	} else if err != nil {
 		log.Fatal(err)
 	}
 	go stored.watch(ctx)
