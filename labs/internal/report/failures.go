@@ -1,5 +1,5 @@
 // The results of a stage with failures. One mistake makes many tests fail, so the output shows the
-// most informative failure in full and only names the others.
+// most informative failure in full, and one line for each kind of failure (groups.go).
 
 package report
 
@@ -44,6 +44,7 @@ func HasFailure(s grade.StageResult) bool { return slices.ContainsFunc(s.Tests, 
 // failure is the text describing a failed test, or a stage whose tests could not run.
 type failure struct {
 	stage        course.Stage
+	test         string // "" if no test could run
 	above, below string // whole lines
 	message      string // indented, with no trailing newline
 }
@@ -77,8 +78,8 @@ func (p *Progress) printFailures(b *strings.Builder, s course.Stage, results []g
 
 	room := lines - otherLines // for the displayed failure's message
 	shown := MostTelling(p.preferred(failed))
+	groups := ""
 	if len(failed) > 1 {
-		room -= 1 + namesLines // including their heading
 		var names []string
 		for _, t := range failed {
 			if t.Test != shown.Test {
@@ -86,11 +87,13 @@ func (p *Progress) printFailures(b *strings.Builder, s course.Stage, results []g
 			}
 			names = append(names, t.Test)
 		}
-		fmt.Fprintf(b, "  %s %s failed, perhaps for the same reason:\n", p.style.mark(grade.Failed),
-			plural(len(names), "test"))
+		fmt.Fprintf(b, "  %s %s failed:\n", p.style.mark(grade.Failed), plural(len(names), "test"))
 		p.printNames(b, names)
+		groups = describeGroups(failed, shown, screen.Columns(p.w))
+		room -= 1 + namesLines + strings.Count(groups, "\n") // including the heading of the names
 	}
 	f := p.failureOf(shown, room)
+	f.below += groups
 	f.stage = s
 	p.printOrKeep(b, f)
 }
@@ -130,7 +133,7 @@ func MostTelling(results []grade.TestResult) grade.TestResult {
 		candidates = append(candidates, t)
 		if t.Seeded {
 			seeded = append(seeded, t)
-		} else if citedRule(t) != "" || t.Outcome == grade.Crashed {
+		} else if citedRule(t) != "" || crashedInOwnCode(t) {
 			handWritten = append(handWritten, t)
 		}
 	}
@@ -148,6 +151,13 @@ func MostTelling(results []grade.TestResult) grade.TestResult {
 		}
 	}
 	return handWritten[0]
+}
+
+// crashedInOwnCode reports whether a crash leads to one of the files of the tested stage.
+func crashedInOwnCode(t grade.TestResult) bool {
+	stage, isKnown := course.ByID(t.Stage)
+	isMentioned := func(file string) bool { return strings.Contains(t.Message, file) }
+	return t.Outcome == grade.Crashed && (!isKnown || slices.ContainsFunc(stage.Files(), isMentioned))
 }
 
 // firstOfMajority returns the first result whose headline is shared by more than half of the

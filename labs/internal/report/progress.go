@@ -57,6 +57,7 @@ type Progress struct {
 	status  string            // shown on the status line instead of those names while a stage is being built
 	kept    *failure          // the run's first failure, which Summary prints; or nil
 	timeout string            // what printTimeout printed
+	early   earlyFailure
 	began   time.Time
 	stop    chan struct{} // closed to stop redraw
 	stopped sync.WaitGroup
@@ -138,6 +139,7 @@ func (p *Progress) Observe(e grade.Event) {
 		p.status = ""
 		if e.Err != "" {
 			p.failed[e.Stage] = e.Err
+			p.noteFailure(grade.TestResult{Stage: e.Stage, Outcome: grade.NotBuilt, Message: e.Err})
 		}
 	case e.Hangs != "":
 		p.hangs[e.Stage] = e.Hangs
@@ -148,6 +150,7 @@ func (p *Progress) Observe(e grade.Event) {
 		p.done(e.Done, e.Open)
 	case e.Blaming:
 		p.status = "checking if another stage causes the failures in " + e.Stage
+		p.showEarlyFailure()
 	}
 	p.live()
 }
@@ -161,6 +164,8 @@ func (p *Progress) done(r *grade.TestResult, mayChange bool) {
 	p.ended++
 	if r.Outcome == grade.TimedOut && p.timeout == "" && p.ended < p.tests {
 		p.printTimeout(r)
+	} else if hasFailed(*r) {
+		p.noteFailure(*r)
 	}
 	if mayChange {
 		return
@@ -178,9 +183,7 @@ func (p *Progress) done(r *grade.TestResult, mayChange bool) {
 // printTimeout shows a timeout before its stage has finished, because the same loop may block the
 // other tests for minutes.
 func (p *Progress) printTimeout(r *grade.TestResult) {
-	if p.opts.Live {
-		io.WriteString(p.w, clearLine)
-	}
+	p.erase()
 	p.timeout = fmt.Sprintf("%s, %s:\n%s\nOther tests continue; ctrl-C stops them.\n",
 		r.Stage, r.Test, indent(r.Message, margin))
 	io.WriteString(p.w, p.timeout)
@@ -192,11 +195,11 @@ func (p *Progress) Finish(r *grade.Report) {
 	if p.opts.Live {
 		close(p.stop)
 		p.stopped.Wait()
-		io.WriteString(p.w, clearLine)
 	}
-	p.opts.Live = false
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.erase()
+	p.opts.Live = false
 
 	// The report also contains results that no event delivered.
 	for s, t := range r.Each {
@@ -254,6 +257,9 @@ func (p *Progress) Summary(r *grade.Report) error {
 		below = p.kept.below + total
 	}
 	message := OnScreen(p.w, p.kept.message, Rows(p.w, below)+TrailerLines)
+	if len(r.Stages) == 1 && p.early.isOnScreen(p.kept.test) {
+		message = margin + "(see above)"
+	}
 	_, err := io.WriteString(p.w, above+message+"\n"+below)
 	return err
 }
@@ -267,6 +273,7 @@ func (p *Progress) live() {
 	if !p.opts.Live {
 		return
 	}
+	p.showEarlyFailure()
 	activity := p.status
 	if activity == "" {
 		activity = strings.Join(p.running, ", ")
@@ -286,10 +293,8 @@ func (p *Progress) print(s *section, lines int) {
 	if len(results) == 0 {
 		return
 	}
+	p.erase()
 	var b strings.Builder
-	if p.opts.Live {
-		b.WriteString(clearLine)
-	}
 	id := s.stage.ID
 	b.WriteString(p.heading(s.stage))
 	consequence := ", so it earns 0 points"
@@ -361,10 +366,6 @@ func (p *Progress) printRow(b *strings.Builder, t grade.TestResult) {
 func (p *Progress) failureOf(t grade.TestResult, lines int) failure {
 	var above, below strings.Builder
 	p.printRow(&above, t)
-	message := t.Message
-	if t.Outcome != grade.Failed && t.Outcome != grade.NotBuilt {
-		message = string(t.Outcome) + ": " + message
-	}
 	faint := func(label, text string) {
 		fmt.Fprintf(&below, "%s%s %s\n", margin, p.style.faint.Render(label), text)
 	}
@@ -374,7 +375,16 @@ func (p *Progress) failureOf(t grade.TestResult, lines int) failure {
 	} else if path := p.save(t); path != "" {
 		faint("output:", path)
 	}
-	return failure{above: above.String(), message: indent(Shorten(message, lines), margin), below: below.String()}
+	message := indent(Shorten(withOutcome(t), lines), margin)
+	return failure{test: t.Test, above: above.String(), message: message, below: below.String()}
+}
+
+// withOutcome returns a failure's message, and its outcome unless that goes without saying.
+func withOutcome(t grade.TestResult) string {
+	if t.Outcome == grade.Failed || t.Outcome == grade.NotBuilt {
+		return t.Message
+	}
+	return string(t.Outcome) + ": " + t.Message
 }
 
 // printPrints prints what the code under test printed, if the options ask for it. Otherwise, for a

@@ -36,7 +36,7 @@ var shown = []course.Stage{{ID: "1a", Title: "The engine", Tests: []course.Test{
 const plainProgress = `1a  The engine
   ✓ 1 test passed
   ○ 1 test not implemented
-  ✗ 3 tests failed, perhaps for the same reason:
+  ✗ 3 tests failed:
     TestWrong TestLate TestBoom
 `
 
@@ -47,6 +47,10 @@ const plainFailure = `  ✗ TestWrong   0/4   0.12 s
     at labs/tests/1a/get_test.go:12
     replay: make project1a RUN=TestWrong SEED=7
     output: out/1a/TestWrong
+  The tests fail in 3 ways. One mistake can cause several; RUN= shows each:
+    TestWrong: got <nil> & 3
+    TestLate: timed out
+    TestBoom: panic: boom
 `
 
 // The results arrive shuffled but must be printed in course order. A stage is printed as soon as
