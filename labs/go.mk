@@ -42,7 +42,10 @@ $(foreach flag,$(typed_flags),$(if $(rules),$(if $(filter $(flag)=%,$(rules)),, 
 modules:
 	@$(call download,.)
 
-# Build labs instead of using go run, which would add "exit status 1" to every test failure.
-labs: modules
-	@[ -x $(LABS) ] || echo "building the course tools; this takes a minute or two the first time" >&2
-	@go build -o $(LABS) ./labs/cmd/labs
+# Build labs instead of using go run, which would add "exit status 1" to every test failure. Asking go whether labs is up
+# to date takes as long as compiling an exercise, so make asks only if a file is newer. labs imports no exercise.
+labs:
+	@[ -x $(LABS) ] && [ -z "$$(find go.mod internal labs -path labs/textbook -prune -o -newer $(LABS) -print)" ] || { \
+		$(call download,.) || exit; \
+		[ -x $(LABS) ] || echo "building the course tools; this takes a minute or two the first time" >&2; \
+		go build -o $(LABS) ./labs/cmd/labs && touch -c $(LABS); }

@@ -50,7 +50,11 @@ since then. Run the stage again to see whether that bug is gone.`,
 			if err != nil {
 				return err
 			}
-			lines := last.Lines(stages, fingerprints(here))
+			code, err := here.Collect()
+			if err != nil {
+				return err
+			}
+			lines := last.Lines(stages, fingerprintsOf(here.Root, code))
 			given := givenStages(here)
 			report.MarkGiven(lines, func(id string) bool { return given[id] })
 			written, err := writtenStages(here)
@@ -74,7 +78,7 @@ since then. Run the stage again to see whether that bug is gone.`,
 			if slices.ContainsFunc(lines, func(l report.Line) bool { return l.Written }) {
 				fmt.Fprintln(out, "to score the stages that haven't been run here: make test")
 			}
-			for _, notice := range redeclaredNotices(here) {
+			for _, notice := range redeclaredNotices(here, code) {
 				if err := report.Note(out, notice); err != nil {
 					return err
 				}

@@ -8,39 +8,24 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/combine"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
 
-// inspection describes the code that a run tests.
-type inspection struct {
-	// These fields hold the stages' fingerprints by ID. Only the run can tell which of them counts.
-	usual, ownDesign map[string]string
-	notices          []string // for the student
-}
-
-// inspect inspects a tree for a run of some stages. last holds the results of the earlier runs.
-func inspect(here *workspace.Tree, stages []course.Stage, last *report.Last, fingerprint fingerprinter) inspection {
-	in := inspection{usual: map[string]string{}, ownDesign: map[string]string{}}
-	for _, s := range stages {
-		in.usual[s.ID], in.ownDesign[s.ID] = fingerprint(s, ""), fingerprint(s, grade.OwnDesign)
-	}
-	if here.Student {
-		in.notices = slices.Concat(unusedNotices(here, stages), redeclaredNotices(here),
-			staleNotices(here, last, stages[0], fingerprint))
-	}
-	return in
+// inspect returns the notices for a student after a run of some stages. last holds the results of
+// the earlier runs.
+func inspect(here *workspace.Tree, code *combine.Code, last *report.Last, stages []course.Stage) []string {
+	return slices.Concat(unusedNotices(here, stages), redeclaredNotices(here, code),
+		staleNotices(here, last, stages[0], fingerprintsOf(here.Root, code)))
 }
 
 // tested returns the fingerprints of what a run has tested, by stage ID.
-func (in inspection) tested(r *grade.Report) map[string]string {
+func tested(root string, code *combine.Code, r *grade.Report) map[string]string {
 	tested := map[string]string{}
 	for _, s := range r.Stages {
-		tested[s.Stage.ID] = in.usual[s.Stage.ID]
-		if s.Fallback == grade.OwnDesign {
-			tested[s.Stage.ID] = in.ownDesign[s.Stage.ID]
-		}
+		tested[s.Stage.ID] = grade.Fingerprint(root, code, s.Stage, s.Fallback)
 	}
 	return tested
 }
@@ -55,8 +40,8 @@ func unusedNotices(here *workspace.Tree, tested []course.Stage) []string {
 }
 
 // redeclaredNotices warns a student who has changed a name or signature in the provided code.
-func redeclaredNotices(here *workspace.Tree) []string {
-	redeclared, err := here.Redeclared()
+func redeclaredNotices(here *workspace.Tree, code *combine.Code) []string {
+	redeclared, err := here.Redeclared(code)
 	if err != nil {
 		return []string{err.Error()}
 	}
@@ -90,10 +75,13 @@ type fingerprinter = func(course.Stage, grade.Fallback) string
 // fingerprints returns the fingerprinter for the tree's current code.
 func fingerprints(here *workspace.Tree) fingerprinter {
 	code, err := here.Collect()
-	return func(s course.Stage, counted grade.Fallback) string {
-		if err != nil {
-			return "" // running the tests reports the error
-		}
-		return grade.Fingerprint(here.Root, code, s, counted)
+	if err != nil {
+		return func(course.Stage, grade.Fallback) string { return "" } // running the tests reports the error
 	}
+	return fingerprintsOf(here.Root, code)
+}
+
+// fingerprintsOf returns the fingerprinter for code, which comes from the tree at root.
+func fingerprintsOf(root string, code *combine.Code) fingerprinter {
+	return func(s course.Stage, counted grade.Fallback) string { return grade.Fingerprint(root, code, s, counted) }
 }

@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -184,13 +183,16 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	if opts, err = withReference(here, opts); err != nil {
 		return nil, err
 	}
-	// The student may save a file during the run, so the packages with exercises are read now. The
-	// rest of the inspection overlaps with the build.
-	fingerprint := fingerprints(here)
-	stages := opts.Stages
-	inspected := sync.OnceValue(func() inspection { return inspect(here, stages, last, fingerprint) })
-	go inspected()
-	defer inspected() // waits for the goroutine
+	// The student may save a file during the run, so the packages with exercises are read now.
+	code, err := here.Collect()
+	if err != nil {
+		return nil, f.notGraded(err)
+	}
+	if here.Student {
+		opts.Code = code
+	}
+	earlier := course.Before(here.Stages(), opts.Stages[0].ID)
+	opts.Debugging = only != nil && !last.PointsElsewhere(earlier, opts.Stages)
 
 	var selected func(string) bool
 	if only != nil {
@@ -210,7 +212,15 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		progress.Finish(&grade.Report{})
 		return nil, f.notGraded(err)
 	}
-	r.Notices = append(r.Notices, inspected().notices...)
+	if here.Student && only == nil { // these notices take as long as a build
+		r.Notices = append(r.Notices, inspect(here, code, last, opts.Stages)...)
+	}
+	for s, t := range r.Each {
+		if opts.Debugging && t.Unexplained {
+			r.Notices = append(r.Notices, "to check whether another stage is at fault: make project"+s.Stage.ID)
+			break
+		}
+	}
 	progress.Finish(r)
 
 	// A run with other seeds (opts.Args) or with the race detector is not recorded, because a
@@ -219,7 +229,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		return r, cmp.Or(progress.Summary(r), f.writeReports(r))
 	}
 	removeOutputs(root, r)
-	return r, cmp.Or(progress.Summary(r), report.Record(root, r, inspected().tested(r), began), f.writeReports(r))
+	return r, cmp.Or(progress.Summary(r), report.Record(root, r, tested(root, code, r), began), f.writeReports(r))
 }
 
 // withReference returns opts with the tree and its reference set. Each stage's tests then run

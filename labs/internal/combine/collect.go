@@ -39,7 +39,7 @@ type Code struct {
 	// These fields describe the reference, and are filled in on demand.
 	ours     map[string]*source              // by path
 	declared map[string]map[fullName]*symbol // by directory and key
-	helpers  map[string][]starter.HelperUse  // by stage ID
+	helpers  map[string]*helpers             // by stage ID
 }
 
 // Collect reads the code in the tree at root, including the student's tests. The reference must
@@ -47,7 +47,7 @@ type Code struct {
 func Collect(root string, reference overlay.Files, table []course.Stage) (*Code, error) {
 	c := &Code{
 		Files: overlay.Files{}, reference: reference, table: table, module: modfile.ModulePath(reference["go.mod"]),
-		provided: map[string][]string{}, ours: map[string]*source{}, helpers: map[string][]starter.HelperUse{},
+		provided: map[string][]string{}, ours: map[string]*source{}, helpers: map[string]*helpers{},
 		declared: map[string]map[fullName]*symbol{},
 	}
 	for _, name := range reference.Paths() {
@@ -190,18 +190,6 @@ func (c *Code) inReference(s *symbol) *symbol {
 		}
 	}
 	return c.declared[s.dir][s.key()]
-}
-
-// helperUses returns the result of [starter.HelperUses], which is slow to compute.
-func (c *Code) helperUses(s course.Stage) ([]starter.HelperUse, error) {
-	if uses, known := c.helpers[s.ID]; known {
-		return uses, nil
-	}
-	uses, err := starter.HelperUses(c.reference, s)
-	if err == nil {
-		c.helpers[s.ID] = uses
-	}
-	return uses, err
 }
 
 func symbolsOf(files []*source) (symbols []*symbol) {

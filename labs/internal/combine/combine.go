@@ -3,6 +3,8 @@
 package combine
 
 import (
+	"bytes"
+	"maps"
 	"slices"
 
 	"tinykv/labs/course"
@@ -17,6 +19,8 @@ type Plan struct {
 	reset    []course.Stage    // those of the supplied stages that are reset
 	written  []course.Function // exercises of the supplied stages that stay the student's
 	leftOut  []*symbol         // broken code; see compile.go
+	// forPeople keeps the plain name of each helper, unless the student's code has that name too.
+	forPeople bool
 }
 
 // Plan returns the plan in which the reference supplies the exercises of some stages.
@@ -69,11 +73,13 @@ type Program struct {
 	Plan
 	Changes overlay.Files // to be overlaid on the student's tree
 
-	added   []*source             // the reference's files that are added to the student's
-	gone    map[*symbol]bool      // the symbols on either side that aren't compiled where they stand
-	guests  map[*symbol][]*symbol // the student's fields that move into one of the reference's structs
-	renamed map[*source]edits
-	paths   map[string]*source // the added files, by their paths in Changes
+	addedStages []course.Stage
+	added       []*source             // the reference's files that are added to the student's
+	gone        map[*symbol]bool      // the symbols on either side that aren't compiled where they stand
+	guests      map[*symbol][]*symbol // the student's fields that move into one of the reference's structs
+	renamed     map[*source]edits
+	isRenamed   map[*symbol]bool   // the helpers in the added files that have a new name, or whose type has
+	paths       map[string]*source // the added files, by their paths in Changes
 }
 
 // Combine carries out the plan. An error indicates a mistake in the course table or the reference.
@@ -86,16 +92,25 @@ func (p Plan) Combine() (*Program, error) {
 	return program, nil
 }
 
+// IsSameAs reports whether two plans are certain to give the same files.
+func (p Plan) IsSameAs(other Plan) bool {
+	first, firstErr := p.Combine()
+	second, secondErr := other.Combine()
+	return firstErr == nil && secondErr == nil && maps.EqualFunc(first.Changes, second.Changes, bytes.Equal)
+}
+
 // resolve returns a program that has yet to be rendered.
 func (p Plan) resolve() (*Program, error) {
 	c := &Program{
 		Plan: p, gone: map[*symbol]bool{}, guests: map[*symbol][]*symbol{}, renamed: map[*source]edits{},
+		isRenamed: map[*symbol]bool{},
 	}
 	for _, s := range p.leftOut {
 		c.gone[s] = true
 	}
 	for _, s := range p.code.table {
 		if p.isSupplied(s) && p.code.IsEdited(s) && !c.isAllWritten(s) {
+			c.addedStages = append(c.addedStages, s)
 			for _, name := range s.Files() {
 				c.added = append(c.added, p.code.parsed(name))
 			}
@@ -110,7 +125,7 @@ func (p Plan) resolve() (*Program, error) {
 		return nil, err
 	}
 	for theirs, ours := range c.pairs {
-		if !c.isRenamed(ours) {
+		if !c.isRenamed[ours] {
 			c.merge(theirs, ours)
 		}
 	}
@@ -184,7 +199,7 @@ func (c *Program) remove(s *symbol) {
 // mergeStructs moves the fields that the student has added or changed into the reference's struct.
 func (c *Program) mergeStructs(theirs, ours *symbol) {
 	for _, f := range theirs.fields() {
-		isSame := func(other *symbol) bool { return other.name == f.name && !c.isRenamed(other) }
+		isSame := func(other *symbol) bool { return other.name == f.name && !c.isRenamed[other] }
 		i := slices.IndexFunc(ours.fields(), isSame)
 		if c.gone[f] || i >= 0 && ours.fields()[i].meaning() == f.meaning() {
 			continue

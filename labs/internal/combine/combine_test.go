@@ -27,8 +27,9 @@ var (
 
 // reference is a course with one given file and one file each for stage1 and stage2.
 var reference = packageA(map[string]string{
-	"given": "type node struct{ w window }\nfunc Run(n node) int { return One() + Two() + n.w.size + Three() }",
-	"one":   "// One is 1.\nfunc One() int { return 1 }",
+	"given": "type node struct{ w window }\ntype outer struct{ window }\n" +
+		"func Run(n node) int { return One() + Two() + n.w.size + Three() }",
+	"one": "// One is 1.\nfunc One() int { return 1 }",
 	"two": `
 import "io"
 
@@ -38,7 +39,7 @@ type window struct{ size int }
 func Three() int { return 3 }
 
 // Two is 2.
-func Two() int { return help(mark{at: 2}) + window{}.grow() }
+func Two() int { return help(mark{at: 2}) + outer{}.grow() }
 
 type mark struct{ at io.Reader }
 
@@ -198,6 +199,10 @@ var layouts = map[string]map[string]string{
 		"mine": "type base struct{}\nfunc (base) grow() bool { return true }\nvar _ bool = window{}.grow()",
 		"two":  "type window struct{ size int; base }\n" + ownTwo,
 	},
+	"a method that hides a helper method of an embedded type": {
+		"mine": "func (outer) grow() bool { return true }\nvar _ bool = outer{}.grow()",
+		"two":  window + ownTwo,
+	},
 	"the name that a helper would get": {"mine": "func help() {}\nfunc helpOfReference() {}", "two": window + ownTwo},
 	"a copy of one helper beside another that differs": {
 		"mine": "var _ string = help(mark{})",
@@ -245,12 +250,15 @@ func TestSolutionOfEachLayoutLooksHandWritten(t *testing.T) {
 	}
 }
 
-func TestUntouchedStarterBecomesExactlyTheReference(t *testing.T) {
+func TestUntouchedStarterBecomesTheReferenceWithReservedNames(t *testing.T) {
 	stubs, err := starter.Stubs(reference, stage2)
 	require.NoError(t, err)
 	program, err := collect(t, stubs.Over(reference)).Plan(table[1:]).Combine()
 	require.NoError(t, err)
-	assert.Equal(t, overlay.Files{"a/two.go": reference["a/two.go"]}, program.Changes)
+	require.Equal(t, []string{"a/two.go"}, program.Changes.Paths())
+	text := string(program.Changes["a/two.go"])
+	assert.Contains(t, text, "helpOfReference(markOfReference{at: 2}) + outer{}.growOfReference()")
+	assert.Equal(t, string(reference["a/two.go"]), strings.ReplaceAll(text, ofReference, ""))
 	assert.Empty(t, program.DirsWithExtraCode())
 }
 

@@ -14,7 +14,8 @@
 //	the name is                  what is compiled
 //	an exercise                  the reference's declaration
 //	provided                     the student's; a struct has the fields of both
-//	a helper or an import        both, and the reference's gets another name
+//	a helper                     both, because the reference's always has a reserved name
+//	an import                    both, and the reference's gets another name
 //	predeclared, such as min     both, and the student's gets another name
 //
 // Invariants:
@@ -24,8 +25,8 @@
 //  2. Code is left out only after a failure that points at it, and never from the files of a stage
 //     that isn't supplied. Program.LeftOut lists it.
 //  3. The student's code keeps its file names and line numbers.
-//  4. If the student hasn't touched a supplied stage, the result is exactly the reference's files,
-//     so all students share their entries in the build cache.
+//  4. If the student hasn't touched a supplied stage, the result is the same for all students,
+//     so they share their entries in the build cache.
 //
 // A plan can also reset a stage, which takes the student's work out of the stage's files as far as
 // possible. That is what make solution does, and how the grader finds the stage at fault. Only a

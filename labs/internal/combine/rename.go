@@ -3,13 +3,10 @@
 package combine
 
 import (
-	"cmp"
+	"go/token"
 	"go/types"
 	"path"
 	"slices"
-
-	"tinykv/labs/course"
-	"tinykv/labs/internal/starter"
 )
 
 // The suffixes for names that give way.
@@ -18,109 +15,80 @@ const (
 	ofStudent   = "OfStudent"
 )
 
-// renameHelpers renames the reference's helpers whose names the student has taken. If all such
-// helpers in a stage are copies of the reference's, both sides share them instead.
+// renameHelpers gives the helpers in the added files their reserved names, so that no name of the
+// student's can clash with one or hide it. The exception is a stage of which the student has an
+// exact copy of every helper: both sides then share them.
 func (c *Program) renameHelpers() error {
-	taken := c.takenNames()
-	differs := map[string]bool{} // by stage ID
-	for _, copies := range []bool{false, true} {
-		for _, ours := range symbolsOf(c.added) {
-			theirs := taken[ours.fullName]
-			if theirs == nil || !ours.isDeclaration() || c.isRenamed(ours) {
-				continue
-			}
-			stage, _ := stageOf(c.supplied, ours.file.path)
-			isCopy := theirs.fullName == ours.fullName && theirs.meaning() == ours.meaning()
-			if isCopy != copies || isCopy && !differs[stage.ID] {
-				continue
-			}
-			isHelper, err := c.isHelper(ours)
-			if err != nil {
-				return err
-			}
-			if isHelper {
-				differs[stage.ID] = true
-				c.renameHelper(ours)
-			}
+	remaining := c.remaining()
+	theirs := map[fullName]*symbol{}
+	for _, s := range remaining {
+		theirs[s.fullName] = s
+	}
+	isCopied := func(ours *symbol) bool {
+		return theirs[ours.fullName] != nil && theirs[ours.fullName].meaning() == ours.meaning()
+	}
+	for _, stage := range c.addedStages {
+		h, err := c.code.helpersOf(stage)
+		if err != nil {
+			return err
+		}
+		mustRename := func(*symbol) bool { return true }
+		if c.forPeople {
+			mustRename = func(ours *symbol) bool { return c.isSpelledIn(remaining, ours) }
+		}
+		helpers := slices.DeleteFunc(slices.Clone(h.symbols), func(ours *symbol) bool { return !mustRename(ours) })
+		if slices.ContainsFunc(helpers, func(ours *symbol) bool { return !isCopied(ours) }) {
+			c.rename(helpers, h)
 		}
 	}
 	return nil
 }
 
-// isRenamed reports whether a declaration in an added file has a new name, or its type has.
-func (c *Program) isRenamed(ours *symbol) bool {
-	hasSuffix := func(s *symbol) bool {
-		return slices.ContainsFunc(c.renamed[s.file], func(e edit) bool { return e.span == s.file.bare(s.id) })
-	}
-	return hasSuffix(ours) || ours.owner != "" && slices.ContainsFunc(c.added, func(file *source) bool {
-		return slices.ContainsFunc(file.symbols, func(s *symbol) bool {
-			return s.kind == typeName && s.fullName == ours.ownerName() && hasSuffix(s)
-		})
+// isSpelledIn reports whether one of the student's symbols has a helper's name, in any scope of its
+// package. Declarations that the reference has too, beside the helper, don't count.
+func (c *Program) isSpelledIn(symbols []*symbol, helper *symbol) bool {
+	return slices.ContainsFunc(symbols, func(s *symbol) bool {
+		if s.dir != helper.dir || s.name != helper.name {
+			return false
+		}
+		return s.fullName == helper.fullName || c.code.inReference(s) == nil
 	})
 }
 
-// isHelper reports whether a symbol in a supplied stage's file is one that the starter leaves out.
-func (c *Program) isHelper(ours *symbol) (bool, error) {
-	stage, _ := stageOf(c.supplied, ours.file.path)
-	if slices.Contains(stage.Functions, course.Function{File: ours.file.path, Name: ours.String()}) {
-		return false, nil
-	}
-	uses, err := c.code.helperUses(stage)
-	return slices.ContainsFunc(uses, func(use starter.HelperUse) bool {
-		declaresIt := use.File == ours.file.path && use.End == ours.file.offset(ours.id.End())
-		return declaresIt || use.IsType && use.Name == ours.owner && path.Dir(use.File) == ours.dir
-	}), err
-}
-
-// takenNames returns the student's remaining symbols by the names that they take up. A member of an
-// embedded type also takes up its name in the outer type.
-func (c *Program) takenNames() map[fullName]*symbol {
-	taken := map[fullName]*symbol{}
-	remaining := c.remaining()
-	for _, s := range remaining {
-		if s.kind != broken && s.name != "_" && s.String() != "init" {
-			taken[s.fullName] = s
+// rename renames some of a stage's helpers. All its helpers with one name change together, so that
+// methods still match their interfaces. An exported method of a renamed type keeps its name.
+func (c *Program) rename(helpers []*symbol, of *helpers) {
+	suffixes := map[fullName]string{}
+	for _, s := range helpers {
+		if name := (fullName{dir: s.dir, name: s.name}); !token.IsExported(s.name) && suffixes[name] == "" {
+			suffixes[name] = c.unusedSuffix(s.name, ofReference)
 		}
 	}
-	for before := -1; before != len(taken); {
-		before = len(taken)
-		for _, outer := range slices.DeleteFunc(slices.Clone(remaining), isNotEmbedded) {
-			for _, s := range remaining {
-				promoted := fullName{dir: s.dir, owner: outer.owner, name: s.name}
-				if s.dir == outer.dir && taken[fullName{s.dir, outer.name, s.name}] != nil {
-					taken[promoted] = cmp.Or(taken[promoted], s)
-				}
-			}
+	for _, use := range of.uses {
+		if suffix := suffixes[fullName{dir: path.Dir(use.File), name: use.Name}]; suffix != "" {
+			file := c.code.parsed(use.File)
+			c.renamed[file] = append(c.renamed[file], edit{span{use.End - len(use.Name), use.End}, use.Name + suffix})
 		}
 	}
-	return taken
+	for _, s := range of.symbols {
+		hasNewOwner := suffixes[s.ownerName()] != "" && slices.ContainsFunc(of.symbols, func(owner *symbol) bool {
+			return owner.fullName == s.ownerName()
+		})
+		c.isRenamed[s] = hasNewOwner || suffixes[fullName{dir: s.dir, name: s.name}] != ""
+	}
 }
-
-func isNotEmbedded(s *symbol) bool { return !s.isEmbedded() }
 
 // unusedSuffix returns a suffix that turns a name into one that the student's code doesn't declare.
 func (c *Program) unusedSuffix(name, suffix string) string {
+	wanted := name + suffix
 	for _, file := range c.code.theirs {
 		for _, s := range file.symbols {
-			isDropped := c.gone[s] || s.kind == imported && belongsTo(c.reset, file.path)
-			if !isDropped && s.name == name+suffix {
+			if s.name == wanted && !c.gone[s] && (s.kind != imported || !belongsTo(c.reset, file.path)) {
 				return c.unusedSuffix(name, suffix+"2")
 			}
 		}
 	}
 	return suffix
-}
-
-// renameHelper renames all helpers in a helper's stage and package that have its name, so that
-// methods still match their interfaces.
-func (c *Program) renameHelper(helper *symbol) {
-	stage, _ := stageOf(c.supplied, helper.file.path)
-	suffix := c.unusedSuffix(helper.name, ofReference)
-	for _, use := range c.code.helpers[stage.ID] {
-		if file := c.code.parsed(use.File); use.Name == helper.name && path.Dir(use.File) == helper.dir {
-			c.renamed[file] = append(c.renamed[file], edit{span{use.End - len(use.Name), use.End}, use.Name + suffix})
-		}
-	}
 }
 
 // renamePredeclared renames each of the student's declarations that hides a predeclared name, such

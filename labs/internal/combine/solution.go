@@ -19,7 +19,7 @@ import (
 // Solution returns the changes that put the reference's files in place of the stages'. Any of the
 // student's declarations that other code needs are appended to them.
 func (c *Code) Solution(stages ...course.Stage) (overlay.Files, error) {
-	p, err := c.Plan(nil).Reset(stages...).resolve()
+	p, err := Plan{code: c, forPeople: true}.Reset(stages...).resolve()
 	if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,6 @@ type binary struct {
 	path  string
 	dir   string            // the tests' working directory: their source directory, or "" if there is none
 	sum   [sha256.Size]byte // the file's hash right after the build
-	dirs  []string          // the module's packages in it
 	tests map[string]bool   // the test functions in the sources
 	place place
 }
@@ -61,20 +60,19 @@ func (b *binary) unchanged() bool {
 type build struct {
 	program  *combine.Program // nil unless the reference completes the tree
 	changes  overlay.Files    // overlaid on the tree
+	dirs     []string         // the module's packages in the program; nil if they can't be read
 	binary   *binary          // nil unless the tests have been compiled
 	buildErr string           // the compiler's messages
-	fallback Fallback
-	trouble  string // with fallback: what the stage did with the first combination
 
-	mu    sync.Mutex // guards the fields below, because several runners may share a build
+	mu    sync.Mutex // guards the fields below, because tests run concurrently
 	began bool       // a test has begun
 	hang  string     // why the program hangs before its first test, if it does
 }
 
 // compileTests builds a stage's tests with a program, or with the tree alone if the program is nil.
 // An error reports a machine fault.
-func (r *runner) compileTests(ctx context.Context, s course.Stage, program *combine.Program) (*build, error) {
-	opts := r.opts
+func (r *runner) compileTests(ctx context.Context, run *stageRun, program *combine.Program) (*build, error) {
+	opts, s := r.opts, run.Stage
 	b := &build{program: program, changes: opts.Overlay(s.ID)}
 	if program != nil {
 		b.changes = program.Changes.Over(b.changes)
@@ -97,6 +95,7 @@ func (r *runner) compileTests(ctx context.Context, s course.Stage, program *comb
 	if err != nil {
 		return rejected(err)
 	}
+	b.dirs = code.reachable(s.TestDir)
 	if err := code.checkCode(slices.Concat(course.Stages(), opts.Table, opts.Stages, []course.Stage{s})); err != nil {
 		return rejected(err)
 	}
@@ -106,9 +105,18 @@ func (r *runner) compileTests(ctx context.Context, s course.Stage, program *comb
 		}
 	}
 
-	guard := guardFiles(code, s.TestDir, sources.pkg)
+	generated := guardFiles(code, s.TestDir, sources.pkg).Over(repeats)
+	// A test that takes no seed may lose the package that defines the flags.
+	takesArgs := !slices.ContainsFunc(run.table.tests, func(t course.Test) bool { return !t.Seeded })
+	if opts.Only != nil && (len(opts.Args) == 0 || takesArgs) {
+		pruned, err := code.prunedFor(s.TestDir, run.table.tests, stageDirs(course.Stages()))
+		if err != nil {
+			return rejected(err)
+		}
+		generated = pruned.Over(generated)
+	}
 	command := []string{"test", "-c", "-vet=off", ldflags}
-	out, messages, err := r.goBuild(ctx, guard.Over(repeats.Over(b.changes)), command, s.TestDir)
+	out, messages, err := r.goBuild(ctx, generated.Over(b.changes), command, s.TestDir)
 	if b.buildErr = messages; err != nil || messages != "" {
 		return b, err
 	}
@@ -120,10 +128,7 @@ func (r *runner) compileTests(ctx context.Context, s course.Stage, program *comb
 	if err != nil {
 		return nil, fmt.Errorf("read the newly built test binary: %w", err)
 	}
-	b.binary = &binary{
-		path: out, dir: dir, sum: sum, dirs: code.reachable(s.TestDir), tests: sources.tests,
-		place: newPlace(opts, s, sources),
-	}
+	b.binary = &binary{path: out, dir: dir, sum: sum, tests: sources.tests, place: newPlace(opts, s, sources)}
 	return b, nil
 }
 

@@ -1,8 +1,16 @@
 // Package grade runs the course's graded tests.
 //
-//	collect --> combine --> compile --> run --> retry --> blame --> Report
+//	              ┌──────────── table.go ────────────┐
+//	pipeline.go ─►│ combination × test → result      │─► score ─► Report
+//	  builds and  └──────────────────────────────────┘
+//	  runs a cell ◄──────────── nextCells ◄──┘
 //
-// Start reading at pipeline.go, which has these steps in order.
+// Each stage has a table of results. A combination says whose code is in a test binary: package
+// combine puts the reference in place of the other stages' exercises. After a failure, the grader
+// tries combinations without the student's earlier stages (blame.go), and two fallbacks for the
+// later ones (fallback.go). A fallback counts only if it scores higher, and a note then says so.
+//
+// score and nextCells (score.go) make all these decisions, and are sans-I/O. Start reading there.
 //
 // Each test runs in its own process with limits on time, memory and output, so code that panics,
 // hangs, exits or exhausts memory loses points only for the tests that call it.
@@ -15,7 +23,7 @@
 //     proof. The code under test can't fake the proof by printing text, calling os.Exit(0) or
 //     changing os.Args. Code with a forbidden import is not built (imports.go).
 //  2. All stages are compiled before the first test runs. If a test binary changes afterwards, its
-//     stage earns nothing. Only a retry and the search for the stage at fault compile anything
+//     stage earns nothing. Only the search for the cause of a failure compiles anything
 //     later. Only initializers run earlier, to find later code that fails at startup.
 //  3. When Run returns, all the processes it started have exited and their files have been removed.
 //     On Linux, this includes processes that left their process group. If the grader is killed, its

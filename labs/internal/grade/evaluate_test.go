@@ -278,12 +278,12 @@ func FuzzTranscript(f *testing.F) {
 
 // Tests run concurrently, so one may time out at startup before another reports that it began.
 func TestAStageDoesNotHangOnceATestHasBegun(t *testing.T) {
-	r, s := &runner{}, &stageRun{build: &build{}}
-	r.noteHang(s, TestResult{Outcome: NeverBegan, Message: "timed out"})
-	require.True(t, s.hangs(), "before any test has begun")
+	b := &build{}
+	b.noteHang(TestResult{Outcome: NeverBegan, Message: "timed out"})
+	require.True(t, b.hangs(), "before any test has begun")
 
-	s.noteBeginning()
-	assert.False(t, s.hangs(), "after a test has begun")
+	b.noteBeginning()
+	assert.False(t, b.hangs(), "after a test has begun")
 }
 
 // Go 1.27 puts markers around a failure's message, and escapes the escape byte in it.

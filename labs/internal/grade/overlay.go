@@ -21,7 +21,7 @@ type LastRun func(stage string) (counted Fallback, fingerprint string)
 // Reference. Errors in the student's other code are left for the caller's build to report.
 func Overlay(ctx context.Context, opts Options, supplied []course.Stage,
 	lastRun LastRun) (overlay.Files, []string, error) {
-	r, err := collect(opts)
+	r, err := newRunner(opts)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -63,10 +63,6 @@ func Overlay(ctx context.Context, opts Options, supplied []course.Stage,
 		}
 	}
 	return program.Changes, append(notices, notice("built without "+brokenCode, program.LeftOut())...), ctx.Err()
-}
-
-func filter(stages []course.Stage, keep func(course.Stage) bool) []course.Stage {
-	return slices.DeleteFunc(slices.Clone(stages), func(s course.Stage) bool { return !keep(s) })
 }
 
 // bestFallback returns the combination that counts for the student's last stage in a package. Only

@@ -17,7 +17,9 @@ import (
 	"slices"
 	"strings"
 
+	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/prune"
 )
 
 // Sources returns testDir, the directories of the module's packages that its tests import directly
@@ -157,6 +159,26 @@ func (p *program) reachable(from ...string) []string {
 		}
 	}
 	return dirs
+}
+
+// prunedFor returns the changes that remove the test code which some tests in testDir don't need.
+// Test code is what imports package testing, directly or not, which the code under test can't. The
+// part of it that imports no exercise is left alone, because an edit doesn't recompile it.
+func (p *program) prunedFor(testDir string, tests []course.Test, hasExercises map[string]bool) (overlay.Files, error) {
+	isExercise := func(dir string) bool { return hasExercises[dir] }
+	importsTesting := func(dir string) bool { return p.packages[dir].imports["testing"] != "" }
+	packages := map[string]overlay.Files{}
+	for dir, pkg := range p.packages {
+		below := p.reachable(dir)
+		if slices.ContainsFunc(below, isExercise) && slices.ContainsFunc(below, importsTesting) {
+			packages[path.Join(p.module, dir)] = pkg.files
+		}
+	}
+	var names []string
+	for _, t := range tests {
+		names = append(names, t.Name)
+	}
+	return prune.Unreachable(packages, path.Join(p.module, testDir), names)
 }
 
 // parse returns as much of a file's syntax tree as can be parsed, and the first syntax error. Later

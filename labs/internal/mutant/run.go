@@ -293,7 +293,7 @@ func (r *run) repeat(ctx context.Context, tests *grade.Tests, t course.Test,
 	first grade.TestResult) (failure grade.TestResult, isUnstable bool) {
 	for i := 1; i < r.Runs && !t.Seeded && first.Outcome != grade.NotRun; i++ {
 		switch next := tests.Run(ctx, t); {
-		case next.Outcome == grade.NotRun || next.Points == first.Points:
+		case next.Outcome == grade.NotRun || (next.Outcome == grade.Passed) == (first.Outcome == grade.Passed):
 		case next.Outcome == grade.Passed:
 			return first, true
 		default:

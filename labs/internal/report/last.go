@@ -132,6 +132,18 @@ func (l *Last) StageFailed(stage string) bool {
 	return false
 }
 
+// PointsElsewhere reports whether there is evidence that a failure in the tested stages has its
+// cause outside them: their last run found such a cause, or an earlier stage has a failure.
+func (l *Last) PointsElsewhere(earlier, tested []course.Stage) bool {
+	hasAny := func(stages []course.Stage, matches func(LastTest) bool) bool {
+		return slices.ContainsFunc(stages, func(s course.Stage) bool {
+			return slices.ContainsFunc(slices.Collect(maps.Values(l.Tests[s.ID])), matches)
+		})
+	}
+	return hasAny(tested, func(t LastTest) bool { return t.AtFault != "" || t.Fallback != "" }) ||
+		hasAny(earlier, func(t LastTest) bool { return !t.earned() && t.Outcome != grade.NotImplemented })
+}
+
 // Run implements grade.LastRun.
 func (l *Last) Run(stage string) (counted grade.Fallback, fingerprint string) {
 	tests := slices.Collect(maps.Values(l.Tests[stage]))

@@ -108,8 +108,8 @@ func (p *pkg) findFunction(f course.Function) error {
 	}
 	for _, d := range file.Decls {
 		if d, ok := d.(*ast.FuncDecl); ok && functionName(d) == f.Name {
-			if d.Body == nil || strings.TrimSpace(d.Doc.Text()) == "" {
-				return fmt.Errorf("%s needs a doc comment, which is the student's contract, and a body", f)
+			if d.Body == nil {
+				return fmt.Errorf("%s needs a body", f)
 			}
 			p.entries[d] = f.Name
 			return nil

@@ -36,6 +36,12 @@ func Stubs(reference overlay.Files, stages ...course.Stage) (overlay.Files, erro
 			return nil, err
 		}
 		for _, p := range packages {
+			for d, name := range p.entries {
+				if strings.TrimSpace(d.Doc.Text()) == "" {
+					return nil, fmt.Errorf("make the starter: stage %s: %s needs a doc comment, which is the "+
+						"student's contract", s.ID, name)
+				}
+			}
 			for _, file := range p.own {
 				if stubs[file], err = p.stub(file); err != nil {
 					return nil, fmt.Errorf("make the starter: stage %s: %s: %w", s.ID, file, err)
@@ -116,6 +122,32 @@ func (p *pkg) declaration(file string, d ast.Decl) Declaration {
 func Solution(reference overlay.Files, s course.Stage) ([]Declaration, error) {
 	all, err := Declarations(reference, s)
 	return slices.DeleteFunc(all, func(d Declaration) bool { return d.Role == Given }), err
+}
+
+// Written returns the functions in a tree's files that have the names of a stage's entry points,
+// without their doc comments. A file with a syntax error contributes what can be parsed.
+func Written(tree overlay.Files, s course.Stage) map[course.Function]string {
+	written := map[course.Function]string{}
+	for _, name := range tree.Paths() {
+		isBeside := func(f course.Function) bool { return path.Dir(f.File) == path.Dir(name) }
+		if path.Ext(name) != ".go" || isTest(name) || !slices.ContainsFunc(s.Functions, isBeside) {
+			continue
+		}
+		file, _ := parser.ParseFile(token.NewFileSet(), name, string(tree[name]), parser.SkipObjectResolution)
+		for _, d := range file.Decls {
+			d, isFunction := d.(*ast.FuncDecl)
+			if !isFunction || d.Recv != nil && d.Recv.NumFields() == 0 {
+				continue
+			}
+			for _, f := range s.Functions {
+				if f.Name == functionName(d) && isBeside(f) {
+					text := tree[name][d.Pos()-file.FileStart:]
+					written[f] = string(text[:min(int(d.End()-d.Pos()), len(text))])
+				}
+			}
+		}
+	}
+	return written
 }
 
 // Absent returns the names that the starter leaves out of a stage's files, keyed by package

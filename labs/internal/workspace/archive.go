@@ -5,7 +5,6 @@ package workspace
 import (
 	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/klauspost/compress/gzip" // twice as fast as the standard library, and every command unpacks
 
 	"tinykv/labs/internal/overlay"
 )
@@ -123,11 +124,12 @@ func unpack(root, name string) (overlay.Files, error) {
 		if !fs.ValidPath(header.Name) {
 			return nil, damaged(fmt.Errorf("it contains the path %q", header.Name))
 		}
-		content, err := io.ReadAll(archive)
-		if err != nil {
+		// The size only saves copying. If it is corrupt, it must not allocate much.
+		content := bytes.NewBuffer(make([]byte, 0, min(header.Size, 1<<20)+bytes.MinRead))
+		if _, err := content.ReadFrom(archive); err != nil {
 			return nil, damaged(err)
 		}
-		files[header.Name] = append([]byte{}, content...) // never nil, which would mean a deleted file
+		files[header.Name] = content.Bytes() // never nil, which would mean a deleted file
 	}
 	if !files.Has("go.mod") {
 		return nil, damaged(errors.New("it has no go.mod"))

@@ -91,17 +91,13 @@ func (t *Tree) Unimplemented(stage course.Stage) ([]course.Function, error) {
 	return starter.Unimplemented(files, stage), nil
 }
 
-// Redeclared returns the provided declarations that the student has changed. See
+// Redeclared returns the provided declarations that the student has changed in the tree's code. See
 // [combine.Code.Redeclared].
-func (t *Tree) Redeclared() ([]course.Function, error) {
+func (t *Tree) Redeclared(code *combine.Code) ([]course.Function, error) {
 	if !t.Student {
 		return nil, nil
 	}
 	handedOut, err := t.Starter()
-	if err != nil {
-		return nil, err
-	}
-	code, err := t.Collect()
 	if err != nil {
 		return nil, err
 	}
