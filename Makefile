@@ -23,10 +23,10 @@ with_commit = $(shell git rev-parse HEAD >/dev/null 2>&1 && echo -buildvcs=auto)
 .DEFAULT_GOAL := help
 .PHONY: help options play sql start book study test install dist redis mongo orders update soak replay hunt contribute FORCE
 
-# labs/help.awk describes the comments that this list is built from. To fit in 24 rows, the list leaves out empty lines
-# and the options that need a line of their own.
+# labs/help.awk describes the comments that this list is built from. To fit in 24 rows, the list leaves out empty lines,
+# the applications, and the options that need a line of their own.
 help:
-	@awk -f labs/help.awk Makefile | grep -vE '^ *(\[|$$)'
+	@awk -f labs/help.awk Makefile | sed '/^Applications$$/,/^$$/d' | grep -vE '^ *(\[|$$)'
 
 ## Start here
 
@@ -34,13 +34,6 @@ play: modules ## run three stores, with a shell and a fault-injection page | STO
 	@echo "building the server; this takes a few minutes the first time"
 	@go build $(with_commit) -v -o bin/tinykv ./kv/cmd/tinykv
 	@./bin/tinykv play --prefer-addr 127.0.0.1:2379 $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
-
-sql: modules $(if $(TIDB),,bin/tidb-server) ## the same, with TiDB on top and a SQL prompt | TIDB=path FLAGS='--servers 2'
-	@go build $(with_commit) -v -o bin/tinykv ./kv/cmd/tinykv
-	@./bin/tinykv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --prefer-addr 127.0.0.1:2379 $(FLAGS)
-
-bin/tidb-server bin/tidb-lightning bin/br: kv/tests/tidb/go.mod kv/tests/tidb/build.sh
-	@sh kv/tests/tidb/build.sh $(@F) bin
 
 start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b STAGES=1,2 GUIDED=1
 	@$(if $(DIR),,echo "specify a directory: make start DIR=../my-tinykv" >&2; exit 1;) $(LABS) start --dir "$$DIR" $(if $(FROM),--from "$$FROM") $(if $(STAGES),--stages "$$STAGES") $(guided)
@@ -68,6 +61,13 @@ dist: modules
 	@GOFLAGS='$(GOFLAGS) $(with_commit)' sh .ci/dist
 
 ## Applications
+
+sql: modules $(if $(TIDB),,bin/tidb-server) ## three stores with TiDB on top, and a SQL prompt | TIDB=path FLAGS='--servers 2'
+	@go build $(with_commit) -v -o bin/tinykv ./kv/cmd/tinykv
+	@./bin/tinykv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --prefer-addr 127.0.0.1:2379 $(FLAGS)
+
+bin/tidb-server bin/tidb-lightning bin/br: kv/tests/tidb/go.mod kv/tests/tidb/build.sh
+	@sh kv/tests/tidb/build.sh $(@F) bin
 
 redis: ## a Redis server on the make play cluster | SCHEDULER=host:2379 ADDR=127.0.0.1:6380
 	@$(call download,examples)
@@ -105,7 +105,7 @@ hunt: labs ## find a planted bug from a failing run: make hunt STAGE=2ab | SEED=
 
 ## More
 
-options: ## list these targets with all their options
+options: ## list all targets and options, also for Redis, MongoDB and SQL
 	@awk -f labs/help.awk Makefile
 
 contribute: ## list the checks, the long tests and the benchmarks

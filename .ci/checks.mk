@@ -166,6 +166,7 @@ stress/snapshot: ## memory use during a large snapshot | MIB=256
 
 stress/student: ## whole workspaces, with variants, bugs and random habits | RUNS=100 SEED=1
 	$(unstaged) go test -count=1 -vet=off -timeout 2h -v -run '^TestStudent' ./labs/cmd/labs -student -runs $(or $(RUNS),100) $(seed)
+	go test -count=1 -vet=off -timeout 1h -run '^TestEachTestCompilesAlone' ./labs/internal/grade -every 1
 
 stress/scenes: ## random moves in all scenes; the challenges in a browser | RUNS=1000 SEED=1 AXE=axe.min.js
 	go test -count=1 -timeout 60m -v -run '^TestRandomMoves' ./labs/scene/play -runs $(or $(RUNS),1000) $(call given,SEED,-first)
@@ -225,6 +226,9 @@ bench/growth: $(if $(TIDB),,bin/tidb-server) ## each feature at two sizes, vs. i
 	@[ "$$(wc -l <"$$GROWTH_TABLE")" -gt 2 ] || \
 		{ echo "no job's name contains \"$$GROWTH_JOB\": see doc/reference/growth.md" >&2; exit 1; }
 	@cat "$$GROWTH_TABLE"
+
+bench/loop: ## CPU time to edit a line and run one test, in each stage | STAGE=2ab
+	$(unstaged) go test -vet=off -timeout 2h -run '^$$' -bench EditLoop -benchtime 1x ./labs/cmd/labs -stages '$(STAGE)'
 
 bench/scale-out: ## grow from three to nine stores under load, vs. etcd (9 min)
 	cd kv/tests/bench && go test -timeout 40m -run '^$$' -bench ScaleOut -benchtime 1x .

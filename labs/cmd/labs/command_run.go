@@ -123,6 +123,7 @@ func printNextStage(out io.Writer, here *workspace.Tree, done course.Stage) erro
 	}
 	fmt.Fprintf(out, "\n  see it run         %s\n", command)
 	fmt.Fprintf(out, "                     (%q in %s)\n", h.words.SeeItRun, h.file)
+	fmt.Fprintf(out, "  compare with ours  make compare STAGE=%s\n", done.ID)
 	if done.OffersHunt() {
 		fmt.Fprintf(out, "  hunt a bug         make hunt STAGE=%s    (you get only a failing run)\n", done.ID)
 	}

@@ -144,7 +144,8 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 	for _, name := range solution.Changes.Paths() {
 		fmt.Fprintln(out, "  "+name)
 	}
-	if !yes && !confirmed(cmd, "Hints teach you more (make hint, make outline). Replace the files?") {
+	const question = "Hints teach you more (make hint), and make compare changes nothing.\nReplace the files?"
+	if !yes && !confirmed(cmd, question) {
 		return errors.New("nothing was changed")
 	}
 	backup, err := solution.Write()

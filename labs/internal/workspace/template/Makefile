@@ -19,7 +19,7 @@ standalone = $(or $(badger),$(filter 1,$(STORES)))
 idle = $(if $(badger),,1a) $(if $(standalone),2 3a 3b 5) $(if $(findstring async-apply,$(WITH)),,5d) 6
 
 .DEFAULT_GOAL := help
-.PHONY: help play sql unit debug test status read book watch study soak replay scenes hunt hint outline solution catchup update \
+.PHONY: help play sql unit debug test status read book watch study soak replay scenes hunt hint outline compare solution catchup update \
 	submit overlay raftkv balance FORCE
 
 help:
@@ -85,6 +85,9 @@ catchup: labs ## the same for unfinished earlier stages: make catchup STAGE={{.S
 	@$(call need,catchup STAGE={{.Second.ID}}) $(LABS) catchup $(STAGE) $(if $(ALL),--all)
 
 ## Going further
+
+compare: labs ## your functions beside the reference's: make compare STAGE={{.First.ID}}
+	@$(call need,compare STAGE={{.First.ID}}) $(LABS) compare $(STAGE)
 
 test: labs ## grade all stages in this workspace
 	@$(LABS) test
