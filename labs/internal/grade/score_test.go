@@ -185,9 +185,8 @@ var promises = map[string]func(s student, interrupted [][]TestResult, final []Te
 		return true
 	},
 	"only a wrong stage excuses a test": func(s student, _ [][]TestResult, final []TestResult) bool {
-		return !slices.ContainsFunc(final, func(t TestResult) bool {
-			return t.Points > 0 && (t.Blame.Stage == "a" && s.a.outcome == "" || t.Blame.Stage == "b" && s.b.outcome == "")
-		})
+		correct := map[string]bool{"a": s.a.outcome == "", "b": s.b.outcome == ""}
+		return !slices.ContainsFunc(final, func(t TestResult) bool { return t.Points > 0 && correct[t.Blame.Stage] })
 	},
 }
 

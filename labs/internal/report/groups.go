@@ -1,5 +1,5 @@
-// Failures that share a rule, a panic or a headline probably share a mistake. One line for each such
-// group tells the student how many different things are wrong.
+// Failures that share a rule, a panic or a headline probably share a mistake. One line for each
+// such group tells the student how many different things are wrong.
 
 package report
 
