@@ -33,8 +33,8 @@ const (
 	aloneLease = time.Minute
 )
 
-// claimKeys are the keys that show whether a leader is active. The cluster record is among them
-// because every leader writes it before it serves.
+// claimKeys are the keys that show whether a leader is active, in ascending order. The cluster
+// record is among them because every leader writes it before it serves.
 var claimKeys = [...]string{leaderKey, leaseKey, clusterKey}
 
 // claim is the state of claimKeys. It changes whenever a lease begins or is renewed.
@@ -127,11 +127,12 @@ func (m *member) timeToExpiry() time.Duration {
 	return m.seenAt + m.takeOverAfter - m.now()
 }
 
-// awaitChange returns when a leader writes after the given revision, or when m.seen expires.
+// awaitChange returns when the claim changes after the given revision, or when m.seen expires.
 func (m *member) awaitChange(ctx context.Context, revision int64) {
 	ctx, cancel := context.WithTimeout(ctx, m.timeToExpiry())
 	defer cancel()
-	<-m.client.Watch(ctx, leaderKey, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
+	allClaimKeys := clientv3.WithRange(clusterKey + "\x00")
+	<-m.client.Watch(ctx, leaderKey, allClaimKeys, clientv3.WithRev(revision+1))
 }
 
 // replace makes this member the leader if the claim is still c. Otherwise it returns nil and no

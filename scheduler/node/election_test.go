@@ -260,6 +260,20 @@ func TestRivalKeepsCountingWhileEtcdIsUnavailable(t *testing.T) {
 	assert.Zero(t, e.awaitRival())
 }
 
+// Otherwise the rival would notice the change only after one lease, and would then wait another.
+func TestRivalWakesUpForEachChangeOfTheClaim(t *testing.T) {
+	m := newTestMember(t)
+	m.seen, m.seenAt = &claim{}, m.now()
+	m.takeOverAfter = time.Hour
+	for _, key := range claimKeys {
+		res, err := m.client.Put(step(t), key, "changed")
+		require.NoError(t, err)
+		ctx := step(t)
+		m.awaitChange(ctx, res.Header.Revision-1)
+		assert.NoError(t, ctx.Err(), key)
+	}
+}
+
 // leadWithEtcdLease writes what a leader of release 1.1.0 writes before it serves. It does so after
 // a resignation, which must then no longer count.
 func (e *election) leadWithEtcdLease() clientv3.LeaseID {

@@ -33,7 +33,7 @@ import (
 
 const (
 	leaderKey    = "/tinykv/scheduler/leader"
-	leaseKey     = leaderKey + "-lease" // one watch covers both keys
+	leaseKey     = leaderKey + "-lease"
 	startedKey   = "/tinykv/scheduler/started"
 	recordPrefix = "/tinykv/scheduler/record/"
 	clusterKey   = recordPrefix + server.RecordCluster
