@@ -212,7 +212,11 @@ func TestGeneratedWritesToUniqueIndexesGetTheResultsOfMongoDB(t *testing.T) {
 			find := document("find", "c", "filter", query, "sort", document("_id", pick(g, 1, -1)))
 			command := pick(g, insert, insert, update, update, update, remove, create, find, find, find)
 			history = append(history, asJSON(command))
-			want := result(t.Context(), original.Database(name), command)
+			theirs := command
+			if command[0].Key == "find" { // with an index on a.0, mongod misses documents that its scan finds
+				theirs = withField(command, "hint", document("$natural", 1))
+			}
+			want := result(t.Context(), original.Database(name), theirs)
 			require.Equal(t, want, result(t.Context(), front.Database(name), command),
 				"%s\nreplay: go test ./mongo -run '%s$' -commands %d -seed %d",
 				strings.Join(history, "\n"), t.Name(), *commandCount, *seed)
