@@ -1,5 +1,6 @@
 // Tests the search for the stage at fault, using a tiny three-stage course. Each stage has one
-// function, which calls the functions from earlier stages.
+// function, which calls the functions from earlier stages. Package grade tests the decisions
+// themselves without a compiler.
 
 package main
 
@@ -8,9 +9,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -64,19 +63,9 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 		points int
 		says   string
 	}{
-		"the tested stage":                    {code: stack{ownA, ownB, "return 2"}},
-		"the tested stage and an earlier one": {code: stack{"return 1", ownB, "return 2"}},
-		"the first stage": {
-			stack{"return 1", ownB, ownC}, grade.Blame{Stage: "9a"}, 10, "The bug is in your stage 9a.",
-		},
+		"the tested stage": {code: stack{ownA, ownB, "return 2"}},
 		"the second stage": {
 			stack{ownA, "return 1", ownC}, grade.Blame{Stage: "9b"}, 10, "make solution STAGE=9b",
-		},
-		"two earlier stages": {
-			stack{"return 1", "return 1", ownC}, grade.Blame{Stage: "9a"}, 10, "make project9a",
-		},
-		"an earlier stage that does not compile": {
-			stack{"return x", ownB, ownC}, grade.Blame{Stage: "9a"}, 10, "does not compile with your earlier stages",
 		},
 		"an earlier stage with a syntax error": {
 			stack{"return (", ownB, ownC}, grade.Blame{Stage: "9a"}, 10, "n/9a.go:3:30: syntax error",
@@ -85,23 +74,8 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 			stack{"return n }\nfunc two() int { return 2", "return 1", "return two() * B(n)"},
 			grade.Blame{Stage: "9b"}, 10, "The bug is in your stage 9b.",
 		},
-		"an earlier stage that does not compile, and has a helper of the tested one": {
-			stack{"return x }\nfunc two() int { return 2", ownB, "return two() * B(n)"},
-			grade.Blame{Stage: "9a"}, 10, "keeps these points",
-		},
 		"the tested stage, which needs a helper of an earlier one that does not compile": {
 			code: stack{"return x }\nfunc two() int { return 2", ownB, "return two()"}, says: "undefined: x",
-		},
-		"the tested stage, which needs a helper of an earlier one and does not compile": {
-			code: stack{"return x }\nfunc two() int { return 2", ownB, "return two() * y"}, says: "undefined: y",
-		},
-		"two earlier stages that fail only together": {
-			stack{"return min(n, 2)", "return A(n+1) - 1", ownC},
-			grade.Blame{Stage: "9b", OrEarlier: true}, 10, "or in an earlier one",
-		},
-		"two stages that fail only together": {
-			stack{"return min(n, 2)", ownB, "return B(2 * n)"},
-			grade.Blame{Stage: "9a", Shared: true}, 10, "The bug is in your 9c or 9a",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -135,94 +109,6 @@ func TestThree(t *testing.T) { if n.C(3) != 6 { t.Fatal("C(3) is wrong") } }`
 	assert.Equal(t, 10, r.Points())
 	assert.NotContains(t, out.String(), "Your 9c passes")
 	assert.Regexp(t, `TestThree:\n  Another mistake costs your 9c 9 points.\n.*C\(3\) is wrong`, out.String())
-}
-
-func TestHangAtStartupExplainsNoBugOfTheTestedStage(t *testing.T) {
-	root, table := referenceStack.write(t)
-	reference, err := overlay.Read(root)
-	require.NoError(t, err)
-	const hangs = "return n }\nfunc init() { for {} }\nfunc two() int { return 2"
-	student, _ := stack{hangs, referenceStack.b, "return two()"}.write(t)
-	r, err := grade.Run(t.Context(), grade.Options{
-		Root: student, Stages: table[2:], Table: table, Reference: reference, StartTimeout: 2 * time.Second,
-	})
-	require.NoError(t, err)
-	assert.Equal(t, grade.NeverBegan, r.Stages[0].Tests[0].Outcome)
-	assert.Zero(t, r.Stages[0].Tests[0].Blame)
-	assert.Zero(t, r.Points())
-}
-
-func TestLaterStageCostsNoPointsInAnEarlierOne(t *testing.T) {
-	for name, c := range map[string]struct {
-		code        stack
-		isOwnDesign bool
-	}{
-		"a helper in the file of a wrong stage": {
-			code: stack{"return same(n)", "return 0 }\nfunc same(n int) int { return n", "return 0"},
-		},
-		"a needless helper that does not compile": {
-			code: stack{"same := n; return same", "return 0 }\nfunc same() int { return x", "return 0"},
-		},
-		"a pointer that a later stage sets": {
-			code:        stack{"C(n); return *p }\nvar p *int\nfunc _() {", "return n", "p = &n; return 2 * n"},
-			isOwnDesign: true,
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			reference, table := stack{"return n", "return n", "return 2 * n"}.write(t)
-			student, _ := c.code.write(t)
-			var out bytes.Buffer
-			r, err := gradeTree(t.Context(), &out,
-				gradeJob{course: reference, student: student, table: table, stages: table[:1]})
-			require.NoError(t, err)
-			assert.True(t, r.Passed(), out.String())
-			assert.Equal(t, c.isOwnDesign, strings.Contains(out.String(), "with your own code"), out.String())
-		})
-	}
-}
-
-// A is wrong with any C that satisfies its contract.
-func TestLaterStageExcusesNoFailure(t *testing.T) {
-	reference, table := stack{"return n", "return n", "return 2 * n"}.write(t)
-	student, _ := stack{"return C(n)", "return n", "return n"}.write(t)
-	r, err := gradeTree(t.Context(), io.Discard,
-		gradeJob{course: reference, student: student, table: table, stages: table[:1]})
-	require.NoError(t, err)
-	assert.Zero(t, r.Points())
-}
-
-// The stage lists its test three times. The code counts its hangs by creating files in a directory.
-func TestOnlyTheFirstTimeoutIsRepeated(t *testing.T) {
-	const hangs = "hang(); return n"
-	for name, c := range map[string]struct {
-		code          stack
-		points, hangs int
-	}{
-		"in the tested stage": {stack{"return n + 0", referenceStack.b, hangs}, 0, 3 + 1},
-		"in an earlier stage": {stack{hangs, referenceStack.b, "return B(n) + B(n)"}, 30, 1 + 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			root, table := referenceStack.write(t)
-			reference, err := overlay.Read(root)
-			require.NoError(t, err)
-			table[2].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10, TimeoutSeconds: 1}}, 3)
-			student, _ := c.code.write(t)
-			counter := t.TempDir()
-			code := fmt.Appendf(nil, `package n; import ("os"; "time")
-func hang() { os.CreateTemp(%q, ""); time.Sleep(time.Hour) }`, counter)
-			require.NoError(t, overlay.Files{"n/hang.go": code}.WriteTo(student))
-
-			r, err := grade.Run(t.Context(),
-				grade.Options{Root: student, Stages: table[2:], Table: table, Reference: reference, Jobs: 1})
-			require.NoError(t, err)
-			assert.Equal(t, c.points, r.Points())
-			hung, err := os.ReadDir(counter)
-			require.NoError(t, err)
-			assert.Len(t, hung, c.hangs)
-		})
-	}
 }
 
 // Time runs out when 9a starts its second test. Stage 9c also has a mistake of its own, which only
@@ -288,19 +174,6 @@ func TestHangInALaterStageLeavesTimeToExplainOtherFailures(t *testing.T) {
 	assert.Equal(t, []string{"there was no time to check whether another stage caused the failures in 9c"}, r.Notices)
 }
 
-// Stage 9c has a second function, which is still a stub but which the test doesn't call.
-func TestStubFromAnEarlierOutlineCostsAnUnfinishedStageNothing(t *testing.T) {
-	reference, table := stack{"return n", "return A(n)", "return 2 * B(n) }\n\n// D waits.\nfunc D() {"}.write(t)
-	table[2].Functions = append(table[2].Functions, course.Function{File: "n/9c.go", Name: "D"})
-	const outlined, unwritten = `panic("2aa: helper is not implemented")`, `panic("9c: D is not implemented")`
-	student, _ := stack{outlined, "return A(n)", "return B(n) + B(n) }\nfunc D() { " + unwritten}.write(t)
-	r, err := gradeTree(t.Context(), io.Discard,
-		gradeJob{course: reference, student: student, table: table, stages: table[2:]})
-	require.NoError(t, err)
-	assert.Equal(t, grade.Blame{Stage: "9a"}, r.Stages[0].Tests[0].Blame)
-	assert.Equal(t, 10, r.Points())
-}
-
 // nearDeadline is a context whose deadline is always a millisecond away and never arrives.
 type nearDeadline struct{ context.Context }
 
@@ -335,48 +208,6 @@ func TestUnfinishedHelperFileCostsOnlyTheStageThatUsesIt(t *testing.T) {
 	assert.Contains(t, r.Stages[1].BuildError, "n/draft.go:")
 	assert.Contains(t, r.Notices, "stage 9a was tested without code that doesn't compile or that fails at startup: "+
 		"n/draft.go:3, helper (n/helper.go:3)")
-}
-
-func TestOneMistakeCostsPointsInOneStage(t *testing.T) {
-	reference, table := referenceStack.write(t)
-	student, _ := stack{"return 0", "return A(n) + 0", "return B(n) + B(n)"}.write(t)
-	var out bytes.Buffer
-	r, err := gradeTree(t.Context(), &out, gradeJob{course: reference, student: student, table: table, stages: table})
-	require.NoError(t, err)
-	assert.Equal(t, 20, r.Points())
-	assert.Zero(t, r.Stages[0].Points())
-	assert.Regexp(t, `9c .* 10/10 .* a mistake in 9a`, out.String())
-}
-
-// Both earlier stages are wrong, so the result shows which one the search tried first. A correct
-// stage is not blamed for an old failure.
-func TestSearchBeginsWithAStageThatHasFailed(t *testing.T) {
-	root, table := referenceStack.write(t)
-	reference, err := overlay.Read(root)
-	require.NoError(t, err)
-	for b, guilty := range map[string]string{"return 1": "9b", "return A(n) + 0": "9a"} {
-		student, _ := stack{"return 1", b, "return B(n) + B(n)"}.write(t)
-		r, err := grade.Run(t.Context(), grade.Options{
-			Root: student, Stages: table[2:], Table: table, Reference: reference,
-			Failed: func(stage string) bool { return stage == "9b" },
-		})
-		require.NoError(t, err)
-		assert.Equal(t, grade.Blame{Stage: guilty}, r.Stages[0].Tests[0].Blame)
-		assert.Equal(t, 10, r.Points())
-	}
-}
-
-func TestPassingRunLooksForNoStageAtFault(t *testing.T) {
-	root, table := referenceStack.write(t)
-	reference, err := overlay.Read(root)
-	require.NoError(t, err)
-	student, _ := stack{"return n + 0", "return A(n) + 0", "return B(n) + B(n)"}.write(t)
-	r, err := grade.Run(t.Context(), grade.Options{
-		Root: student, Stages: table[2:], Table: table, Reference: reference,
-		Observe: func(e grade.Event) { assert.False(t, e.Blaming) },
-	})
-	require.NoError(t, err)
-	assert.True(t, r.Passed())
 }
 
 func TestEditMakesTheResultsOfItsStageAndOfLaterOnesStale(t *testing.T) {

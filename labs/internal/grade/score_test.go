@@ -5,6 +5,7 @@ package grade
 import (
 	"fmt"
 	"iter"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -235,20 +236,80 @@ func TestOnlyTheFirstHangIsRepeated(t *testing.T) {
 	assert.Equal(t, 1+2, hangs(student{a: mistake{TimedOut, bothTests}}), "in the first of two earlier stages")
 }
 
-// The tested stage has a race, which fails the first run and passes all later ones.
-func TestIntermittentFailureGetsNoSecondChance(t *testing.T) {
-	table := newTable("c", []course.Test{{Points: 1}})
-	table.tested, table.fallbacks = []string{"c"}, fallbacks
-	outcome := Crashed
-	for next := nextCells(table); len(next) > 0; next = nextCells(table) {
-		if at := next[0]; at.test == theBuild {
-			table.builds[at.combination] = built{compiles: true, suspects: []string{"a"}}
-		} else {
-			table.addRun(at, TestResult{Outcome: outcome})
-			outcome = Passed
+// oneTest returns the grade of stage c's only test. run says what the test does with the student's
+// code for the given stages, such as "ac". The stages in likely have failed their own tests.
+func oneTest(run func(own string) Outcome, likely ...string) TestResult {
+	t := newTable("c", []course.Test{{Points: 1}})
+	t.tested, t.likely = []string{"c"}, likely
+	for next := nextCells(t); len(next) > 0; next = nextCells(t) {
+		at := next[0]
+		if at.test == theBuild {
+			t.builds[at.combination] = built{compiles: true, suspects: []string{"a", "b"}, entangled: true}
+			continue
 		}
+		own := filter([]string{"a", "b", "c"}, func(id string) bool { return !strings.Contains(at.reset, id) })
+		t.addRun(at, TestResult{Outcome: run(strings.Join(own, ""))})
 	}
-	assert.Equal(t, []int{0}, pointsOf(score(table).tests))
+	return score(t).tests[0]
+}
+
+// failsWith returns a run that fails if the student's stages match a pattern.
+func failsWith(pattern string) func(string) Outcome {
+	return func(own string) Outcome {
+		if regexp.MustCompile(pattern).MatchString(own) {
+			return Failed
+		}
+		return Passed
+	}
+}
+
+func TestBlameSaysWhichStagesFailTogether(t *testing.T) {
+	for pattern, want := range map[string]Blame{
+		"a|b":  {Stage: "a"},
+		"b":    {Stage: "b"},
+		"ab":   {Stage: "b", OrEarlier: true},
+		"a.*c": {Stage: "a", Shared: true},
+	} {
+		result := oneTest(failsWith(pattern))
+		assert.Equal(t, want, result.Blame, pattern)
+		assert.Equal(t, 1, result.Points, pattern)
+	}
+}
+
+func TestSearchBeginsWithAStageThatHasFailed(t *testing.T) {
+	assert.Equal(t, "b", oneTest(failsWith("a|b"), "b").Blame.Stage)
+	assert.Equal(t, "a", oneTest(failsWith("a"), "b").Blame.Stage, "b has been repaired")
+}
+
+func TestHangAtStartupExplainsNoMistakeOfTheTestedStage(t *testing.T) {
+	result := oneTest(func(own string) Outcome {
+		if strings.Contains(own, "a") {
+			return NeverBegan
+		}
+		return failsWith("c")(own)
+	})
+	assert.Zero(t, result.Blame)
+	assert.Zero(t, result.Points)
+}
+
+// The tested stage has a race, which fails only the first run.
+func TestIntermittentFailureGetsNoSecondChance(t *testing.T) {
+	next := Crashed
+	result := oneTest(func(string) (outcome Outcome) {
+		outcome, next = next, Passed
+		return outcome
+	})
+	assert.Zero(t, result.Points)
+}
+
+func TestOnlyAnotherStagesStubNeedsAnExplanation(t *testing.T) {
+	table := &table{stage: "2ab", stubs: []string{"own in a.go"}}
+	for stub, want := range map[string]bool{
+		"own in a.go": false, "helper" + fromOutline + "2ab": false, "helper" + fromOutline + "2aa": true,
+	} {
+		result := TestResult{Outcome: NotImplemented, Unimplemented: []string{stub}}
+		assert.Equal(t, want, table.isSuspicious(result), stub)
+	}
 }
 
 func TestChangedBinaryEarnsNothing(t *testing.T) {
