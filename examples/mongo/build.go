@@ -73,6 +73,8 @@ func (s *server) buildStep(ctx context.Context, x *index) error {
 		x.next = indexes[i].next
 	})
 	switch {
+	case err != nil && ctx.Err() != nil:
+		return cannotCreateIndex.errorf("the index %s on %s is still being built: retry", x.name, c.namespace())
 	case err != nil:
 		return cannotCreateIndex.errorf("the index %s on %s isn't built yet (%v). If it is unique, inserts and "+
 			"updates fail until it is: delete the documents at fault, or drop the index", x.name, c.namespace(), err)

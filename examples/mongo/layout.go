@@ -188,7 +188,7 @@ func (r *request) collections(databases ...string) (collections []collection) {
 	return collections
 }
 
-// exists reports whether a collection has documents or indexes. Its other keys sort after those.
+// exists reports whether a collection has documents or indexes. Dropped entries may linger.
 func (r *request) exists(c collection) bool {
-	return len(r.keys(span{string(c), c.indexesKey() + "\x00"}, 1)) > 0
+	return len(r.keys(startingWith(string(c)), 1)) > 0 || r.get(c.indexesKey())[0] != nil
 }

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-
-	"tinykv/examples/internal/front"
 )
 
 // sweepInterval is how often a front looks at each collection. MongoDB does so once per minute.
@@ -72,7 +70,8 @@ func (s *server) sweepCollection(ctx context.Context, c collection, positions sw
 // expired. It returns the key at which to continue, or "" if no entries are left.
 func (r *request) deleteExpired(x index, entries span, size int) (next string) {
 	c := x.collection
-	cutoff := bson.DateTime(front.Now(r.txn) - 1000*x.ttlSeconds)
+	// The dates come from wall clocks, and the cluster's timestamps can be far ahead of those.
+	cutoff := bson.DateTime(time.Now().UnixMilli() - 1000*x.ttlSeconds)
 	entries.end = min(entries.end, c.orderedPrefix(x.id)+sortKey(cutoff))
 	var ids []string
 	for i, pair := range r.scan(entries, ascending, size) {

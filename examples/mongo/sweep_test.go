@@ -3,7 +3,10 @@
 package main
 
 import (
+	"fmt"
 	"math"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,6 +58,22 @@ func TestOnlyDocumentsWithAnOldDateExpire(t *testing.T) {
 	sweepAll(t, s)
 	assert.Equal(t, len(kept)+1, countWhere(t, s, "kept", true))
 	assert.Equal(t, 0, countWhere(t, s, "kept", false))
+}
+
+// Timestamps are ahead after the scheduler's recovery, or after its clock has jumped.
+func TestNothingExpiresEarlyWhenTimestampsAreAhead(t *testing.T) {
+	cluster := testcluster.Start(t, 1)
+	s := newServer(cluster.Client)
+	mustRun(t, s, expiresAfter(2*3600))
+	mustRun(t, s, insertOf("at", hoursAgo(1), "kept", true))
+	const logicalBits = 18
+	tomorrow := fmt.Sprintf(`{"tso": "%d"}`, int64(hoursAgo(-24))<<logicalBits)
+	res, err := http.Post("http://"+cluster.SchedulerAddr()+"/pd/api/v1/admin/reset-ts", "", strings.NewReader(tomorrow))
+	require.NoError(t, err)
+	require.NoError(t, res.Body.Close())
+	require.Equal(t, http.StatusOK, res.StatusCode)
+	sweepAll(t, s)
+	assert.Equal(t, 1, countWhere(t, s, "kept", true))
 }
 
 func TestExpiryFreesAUniqueValue(t *testing.T) {
