@@ -68,7 +68,8 @@ func TestNothingExpiresEarlyWhenTimestampsAreAhead(t *testing.T) {
 	mustRun(t, s, insertOf("at", hoursAgo(1), "kept", true))
 	const logicalBits = 18
 	tomorrow := fmt.Sprintf(`{"tso": "%d"}`, int64(hoursAgo(-24))<<logicalBits)
-	res, err := http.Post("http://"+cluster.SchedulerAddr()+"/pd/api/v1/admin/reset-ts", "", strings.NewReader(tomorrow))
+	url := "http://" + cluster.SchedulerAddr() + "/pd/api/v1/admin/reset-ts"
+	res, err := http.Post(url, "", strings.NewReader(tomorrow))
 	require.NoError(t, err)
 	require.NoError(t, res.Body.Close())
 	require.Equal(t, http.StatusOK, res.StatusCode)

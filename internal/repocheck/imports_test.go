@@ -171,12 +171,16 @@ var directions = map[string][]string{
 	},
 	"kv/tools/admin": {
 		"kv/node/statusapi", "kv/raftstore/recovery", "internal/sys/failpoint", "kv/region", "kv/security",
-		"scheduler/client", "scheduler/cluster",
+		"scheduler/client", "scheduler/cluster", "kv/node/logview", "internal/sys/dial", "proto/storepb",
 	},
 	"kv/tools/shell": {
 		"kv/node/statusapi", "internal/sys/failpoint", "kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...",
 		"kv/txn", "scheduler/client", "scheduler/cluster", "internal/screen", "internal/sys/tilde",
-		"internal/sys/atomicfile",
+		"internal/sys/atomicfile", "kv/node/logview",
+	},
+	"kv/node/logview": {
+		"internal/screen", "kv/engine", "kv/engine/pebble", "kv/node/datadir", "kv/raftstore/command",
+		"kv/raftstore/raftlog/...", "kv/raftstore/replica", "kv/raw", "kv/txn/mvcc", "proto/storepb", "raft",
 	},
 	"kv/node/statusapi": {"kv/raftstore/recovery", "kv/security"},
 	"kv/node": {
@@ -198,7 +202,7 @@ var directions = map[string][]string{
 		"kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/security",
 		"kv/tools/shell", "raft", "internal/sys/atomicfile", "internal/sys/memlimit", "scheduler/node",
 		"scheduler/server", "internal/screen/...", "kv/node/tuning", "internal/sys/tilde", "scheduler/client",
-		"internal/sys/loglimit", "kv/node/datadir",
+		"internal/sys/loglimit", "kv/node/datadir", "kv/node/logview",
 	},
 
 	"scheduler/tso":                 {},

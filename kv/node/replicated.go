@@ -19,6 +19,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/engine/pebble"
+	"tinykv/kv/node/logview"
 	"tinykv/kv/raftstore"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/raftlog/segment"
@@ -257,6 +258,7 @@ func (s *replicatedStore) regionSize(r region.Region) (regionSize, error) { retu
 
 func (s *replicatedStore) register(g *grpc.Server, page *http.ServeMux) {
 	s.transport.Register(g)
+	logview.Register(g, s.RaftStore) // a log holds users' data, so the status port must not serve it
 	s.registerDiagnostics(page)
 }
 

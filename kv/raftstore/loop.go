@@ -107,6 +107,10 @@ func (l *loop) handleEvents() {
 			l.core.Fail(e.failure)
 			continue
 		}
+		if e.inspect != nil {
+			e.inspect()
+			continue
+		}
 		if e.caller != nil {
 			id, _, _ := store.RequestOf(e.event)
 			l.callers[id] = e.caller

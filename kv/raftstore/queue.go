@@ -21,9 +21,10 @@ import (
 type queued struct {
 	event   store.Event
 	caller  *caller
-	failure error // set instead of event if a background job failed to write
-	bytes   int   // the size of the event's data
-	kind    kind  // defaults to result
+	failure error  // set instead of event if a background job failed to write
+	inspect func() // set instead of event by InspectLog
+	bytes   int    // the size of the event's data
+	kind    kind   // defaults to result
 }
 
 type kind uint8

@@ -390,6 +390,225 @@ func (x *Hello) GetLeasePromiseNs() int64 {
 	return 0
 }
 
+// Names the entries to read.
+type ReadLogRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The region.
+	RegionId uint64 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
+	// The entries' indexes, at most 1000. Those that the log lacks are skipped.
+	Indexes       []uint64 `protobuf:"varint,2,rep,packed,name=indexes,proto3" json:"indexes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadLogRequest) Reset() {
+	*x = ReadLogRequest{}
+	mi := &file_storepb_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadLogRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadLogRequest) ProtoMessage() {}
+
+func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_storepb_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
+func (*ReadLogRequest) Descriptor() ([]byte, []int) {
+	return file_storepb_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReadLogRequest) GetRegionId() uint64 {
+	if x != nil {
+		return x.RegionId
+	}
+	return 0
+}
+
+func (x *ReadLogRequest) GetIndexes() []uint64 {
+	if x != nil {
+		return x.Indexes
+	}
+	return nil
+}
+
+// A replica's log at one moment.
+type ReplicaLog struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The replica's role, such as "leader".
+	Role string `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
+	// Its current term.
+	Term uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	// The index before the first entry: the log is compacted up to here.
+	Compacted uint64 `protobuf:"varint,3,opt,name=compacted,proto3" json:"compacted,omitempty"`
+	// The index of the last entry; equal to compacted if the log is empty.
+	Last uint64 `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
+	// The commit index, as far as the replica knows.
+	Committed uint64 `protobuf:"varint,5,opt,name=committed,proto3" json:"committed,omitempty"`
+	// The index of the last entry that it has applied.
+	Applied uint64 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`
+	// The requested entries, in the order of the request.
+	Entries       []*DescribedEntry `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaLog) Reset() {
+	*x = ReplicaLog{}
+	mi := &file_storepb_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaLog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaLog) ProtoMessage() {}
+
+func (x *ReplicaLog) ProtoReflect() protoreflect.Message {
+	mi := &file_storepb_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaLog.ProtoReflect.Descriptor instead.
+func (*ReplicaLog) Descriptor() ([]byte, []int) {
+	return file_storepb_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReplicaLog) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *ReplicaLog) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *ReplicaLog) GetCompacted() uint64 {
+	if x != nil {
+		return x.Compacted
+	}
+	return 0
+}
+
+func (x *ReplicaLog) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *ReplicaLog) GetCommitted() uint64 {
+	if x != nil {
+		return x.Committed
+	}
+	return 0
+}
+
+func (x *ReplicaLog) GetApplied() uint64 {
+	if x != nil {
+		return x.Applied
+	}
+	return 0
+}
+
+func (x *ReplicaLog) GetEntries() []*DescribedEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+// An entry, with its command in words.
+type DescribedEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its position in the log.
+	Index uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	// The term of the leader that appended it.
+	Term uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	// One line of text. Long keys, values and batches are shortened.
+	Command       string `protobuf:"bytes,3,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribedEntry) Reset() {
+	*x = DescribedEntry{}
+	mi := &file_storepb_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribedEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribedEntry) ProtoMessage() {}
+
+func (x *DescribedEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_storepb_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribedEntry.ProtoReflect.Descriptor instead.
+func (*DescribedEntry) Descriptor() ([]byte, []int) {
+	return file_storepb_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *DescribedEntry) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *DescribedEntry) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *DescribedEntry) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
 // The messages that were queued when the frame was built, in order.
 type Frame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -403,7 +622,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_storepb_proto_msgTypes[1]
+	mi := &file_storepb_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -415,7 +634,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_storepb_proto_msgTypes[1]
+	mi := &file_storepb_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -428,7 +647,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{1}
+	return file_storepb_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Frame) GetHello() *Hello {
@@ -456,7 +675,7 @@ type RaftDone struct {
 
 func (x *RaftDone) Reset() {
 	*x = RaftDone{}
-	mi := &file_storepb_proto_msgTypes[2]
+	mi := &file_storepb_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +687,7 @@ func (x *RaftDone) String() string {
 func (*RaftDone) ProtoMessage() {}
 
 func (x *RaftDone) ProtoReflect() protoreflect.Message {
-	mi := &file_storepb_proto_msgTypes[2]
+	mi := &file_storepb_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +700,7 @@ func (x *RaftDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftDone.ProtoReflect.Descriptor instead.
 func (*RaftDone) Descriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{2}
+	return file_storepb_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RaftDone) GetMessages() uint64 {
@@ -548,7 +767,7 @@ type Message struct {
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_storepb_proto_msgTypes[3]
+	mi := &file_storepb_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +779,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_storepb_proto_msgTypes[3]
+	mi := &file_storepb_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +792,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{3}
+	return file_storepb_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Message) GetRegionId() uint64 {
@@ -729,7 +948,7 @@ type KeyRange struct {
 
 func (x *KeyRange) Reset() {
 	*x = KeyRange{}
-	mi := &file_storepb_proto_msgTypes[4]
+	mi := &file_storepb_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +960,7 @@ func (x *KeyRange) String() string {
 func (*KeyRange) ProtoMessage() {}
 
 func (x *KeyRange) ProtoReflect() protoreflect.Message {
-	mi := &file_storepb_proto_msgTypes[4]
+	mi := &file_storepb_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +973,7 @@ func (x *KeyRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
 func (*KeyRange) Descriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{4}
+	return file_storepb_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KeyRange) GetStart() []byte {
@@ -788,7 +1007,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_storepb_proto_msgTypes[5]
+	mi := &file_storepb_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +1019,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_storepb_proto_msgTypes[5]
+	mi := &file_storepb_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +1032,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{5}
+	return file_storepb_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Entry) GetType() EntryType {
@@ -861,7 +1080,7 @@ type LockWait struct {
 
 func (x *LockWait) Reset() {
 	*x = LockWait{}
-	mi := &file_storepb_proto_msgTypes[6]
+	mi := &file_storepb_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +1092,7 @@ func (x *LockWait) String() string {
 func (*LockWait) ProtoMessage() {}
 
 func (x *LockWait) ProtoReflect() protoreflect.Message {
-	mi := &file_storepb_proto_msgTypes[6]
+	mi := &file_storepb_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +1105,7 @@ func (x *LockWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
 func (*LockWait) Descriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{6}
+	return file_storepb_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LockWait) GetStartTs() uint64 {
@@ -929,7 +1148,7 @@ type DetectResponse struct {
 
 func (x *DetectResponse) Reset() {
 	*x = DetectResponse{}
-	mi := &file_storepb_proto_msgTypes[7]
+	mi := &file_storepb_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1160,7 @@ func (x *DetectResponse) String() string {
 func (*DetectResponse) ProtoMessage() {}
 
 func (x *DetectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storepb_proto_msgTypes[7]
+	mi := &file_storepb_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1173,7 @@ func (x *DetectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetectResponse.ProtoReflect.Descriptor instead.
 func (*DetectResponse) Descriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{7}
+	return file_storepb_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DetectResponse) GetCycle() []*LockWait {
@@ -977,7 +1196,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_storepb_proto_msgTypes[8]
+	mi := &file_storepb_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1208,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_storepb_proto_msgTypes[8]
+	mi := &file_storepb_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1221,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{8}
+	return file_storepb_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SnapshotChunk) GetHello() *Hello {
@@ -1032,7 +1251,7 @@ type SnapshotDone struct {
 
 func (x *SnapshotDone) Reset() {
 	*x = SnapshotDone{}
-	mi := &file_storepb_proto_msgTypes[9]
+	mi := &file_storepb_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1263,7 @@ func (x *SnapshotDone) String() string {
 func (*SnapshotDone) ProtoMessage() {}
 
 func (x *SnapshotDone) ProtoReflect() protoreflect.Message {
-	mi := &file_storepb_proto_msgTypes[9]
+	mi := &file_storepb_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1276,7 @@ func (x *SnapshotDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotDone.ProtoReflect.Descriptor instead.
 func (*SnapshotDone) Descriptor() ([]byte, []int) {
-	return file_storepb_proto_rawDescGZIP(), []int{9}
+	return file_storepb_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SnapshotDone) GetOutcome() SnapshotOutcome {
@@ -1086,7 +1305,23 @@ const file_storepb_proto_rawDesc = "" +
 	"from_store\x18\x02 \x01(\x04R\tfromStore\x12\x19\n" +
 	"\bto_store\x18\x03 \x01(\x04R\atoStore\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12(\n" +
-	"\x10lease_promise_ns\x18\x05 \x01(\x03R\x0eleasePromiseNs\"[\n" +
+	"\x10lease_promise_ns\x18\x05 \x01(\x03R\x0eleasePromiseNs\"G\n" +
+	"\x0eReadLogRequest\x12\x1b\n" +
+	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x12\x18\n" +
+	"\aindexes\x18\x02 \x03(\x04R\aindexes\"\xd1\x01\n" +
+	"\n" +
+	"ReplicaLog\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1c\n" +
+	"\tcompacted\x18\x03 \x01(\x04R\tcompacted\x12\x12\n" +
+	"\x04last\x18\x04 \x01(\x04R\x04last\x12\x1c\n" +
+	"\tcommitted\x18\x05 \x01(\x04R\tcommitted\x12\x18\n" +
+	"\aapplied\x18\x06 \x01(\x04R\aapplied\x121\n" +
+	"\aentries\x18\a \x03(\v2\x17.storepb.DescribedEntryR\aentries\"T\n" +
+	"\x0eDescribedEntry\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
+	"\acommand\x18\x03 \x01(\tR\acommand\"[\n" +
 	"\x05Frame\x12$\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0e.storepb.HelloR\x05hello\x12,\n" +
 	"\bmessages\x18\x02 \x03(\v2\x10.storepb.MessageR\bmessages\"&\n" +
@@ -1174,7 +1409,9 @@ const file_storepb_proto_rawDesc = "" +
 	"\x04Raft\x12\x0e.storepb.Frame\x1a\x11.storepb.RaftDone(\x01\x12;\n" +
 	"\bSnapshot\x12\x16.storepb.SnapshotChunk\x1a\x15.storepb.SnapshotDone(\x012B\n" +
 	"\bDeadlock\x126\n" +
-	"\x06Detect\x12\x11.storepb.LockWait\x1a\x17.storepb.DetectResponse0\x01B\x16Z\x14tinykv/proto/storepbb\x06proto3"
+	"\x06Detect\x12\x11.storepb.LockWait\x1a\x17.storepb.DetectResponse0\x012B\n" +
+	"\aRaftLog\x127\n" +
+	"\aReadLog\x12\x17.storepb.ReadLogRequest\x1a\x13.storepb.ReplicaLogB\x16Z\x14tinykv/proto/storepbb\x06proto3"
 
 var (
 	file_storepb_proto_rawDescOnce sync.Once
@@ -1189,45 +1426,51 @@ func file_storepb_proto_rawDescGZIP() []byte {
 }
 
 var file_storepb_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_storepb_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_storepb_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_storepb_proto_goTypes = []any{
 	(MessageKind)(0),       // 0: storepb.MessageKind
 	(MessageType)(0),       // 1: storepb.MessageType
 	(EntryType)(0),         // 2: storepb.EntryType
 	(SnapshotOutcome)(0),   // 3: storepb.SnapshotOutcome
 	(*Hello)(nil),          // 4: storepb.Hello
-	(*Frame)(nil),          // 5: storepb.Frame
-	(*RaftDone)(nil),       // 6: storepb.RaftDone
-	(*Message)(nil),        // 7: storepb.Message
-	(*KeyRange)(nil),       // 8: storepb.KeyRange
-	(*Entry)(nil),          // 9: storepb.Entry
-	(*LockWait)(nil),       // 10: storepb.LockWait
-	(*DetectResponse)(nil), // 11: storepb.DetectResponse
-	(*SnapshotChunk)(nil),  // 12: storepb.SnapshotChunk
-	(*SnapshotDone)(nil),   // 13: storepb.SnapshotDone
+	(*ReadLogRequest)(nil), // 5: storepb.ReadLogRequest
+	(*ReplicaLog)(nil),     // 6: storepb.ReplicaLog
+	(*DescribedEntry)(nil), // 7: storepb.DescribedEntry
+	(*Frame)(nil),          // 8: storepb.Frame
+	(*RaftDone)(nil),       // 9: storepb.RaftDone
+	(*Message)(nil),        // 10: storepb.Message
+	(*KeyRange)(nil),       // 11: storepb.KeyRange
+	(*Entry)(nil),          // 12: storepb.Entry
+	(*LockWait)(nil),       // 13: storepb.LockWait
+	(*DetectResponse)(nil), // 14: storepb.DetectResponse
+	(*SnapshotChunk)(nil),  // 15: storepb.SnapshotChunk
+	(*SnapshotDone)(nil),   // 16: storepb.SnapshotDone
 }
 var file_storepb_proto_depIdxs = []int32{
-	4,  // 0: storepb.Frame.hello:type_name -> storepb.Hello
-	7,  // 1: storepb.Frame.messages:type_name -> storepb.Message
-	1,  // 2: storepb.Message.type:type_name -> storepb.MessageType
-	9,  // 3: storepb.Message.entries:type_name -> storepb.Entry
-	8,  // 4: storepb.Message.range:type_name -> storepb.KeyRange
-	0,  // 5: storepb.Message.kind:type_name -> storepb.MessageKind
-	2,  // 6: storepb.Entry.type:type_name -> storepb.EntryType
-	10, // 7: storepb.DetectResponse.cycle:type_name -> storepb.LockWait
-	4,  // 8: storepb.SnapshotChunk.hello:type_name -> storepb.Hello
-	3,  // 9: storepb.SnapshotDone.outcome:type_name -> storepb.SnapshotOutcome
-	5,  // 10: storepb.Store.Raft:input_type -> storepb.Frame
-	12, // 11: storepb.Store.Snapshot:input_type -> storepb.SnapshotChunk
-	10, // 12: storepb.Deadlock.Detect:input_type -> storepb.LockWait
-	6,  // 13: storepb.Store.Raft:output_type -> storepb.RaftDone
-	13, // 14: storepb.Store.Snapshot:output_type -> storepb.SnapshotDone
-	11, // 15: storepb.Deadlock.Detect:output_type -> storepb.DetectResponse
-	13, // [13:16] is the sub-list for method output_type
-	10, // [10:13] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	7,  // 0: storepb.ReplicaLog.entries:type_name -> storepb.DescribedEntry
+	4,  // 1: storepb.Frame.hello:type_name -> storepb.Hello
+	10, // 2: storepb.Frame.messages:type_name -> storepb.Message
+	1,  // 3: storepb.Message.type:type_name -> storepb.MessageType
+	12, // 4: storepb.Message.entries:type_name -> storepb.Entry
+	11, // 5: storepb.Message.range:type_name -> storepb.KeyRange
+	0,  // 6: storepb.Message.kind:type_name -> storepb.MessageKind
+	2,  // 7: storepb.Entry.type:type_name -> storepb.EntryType
+	13, // 8: storepb.DetectResponse.cycle:type_name -> storepb.LockWait
+	4,  // 9: storepb.SnapshotChunk.hello:type_name -> storepb.Hello
+	3,  // 10: storepb.SnapshotDone.outcome:type_name -> storepb.SnapshotOutcome
+	8,  // 11: storepb.Store.Raft:input_type -> storepb.Frame
+	15, // 12: storepb.Store.Snapshot:input_type -> storepb.SnapshotChunk
+	13, // 13: storepb.Deadlock.Detect:input_type -> storepb.LockWait
+	5,  // 14: storepb.RaftLog.ReadLog:input_type -> storepb.ReadLogRequest
+	9,  // 15: storepb.Store.Raft:output_type -> storepb.RaftDone
+	16, // 16: storepb.Store.Snapshot:output_type -> storepb.SnapshotDone
+	14, // 17: storepb.Deadlock.Detect:output_type -> storepb.DetectResponse
+	6,  // 18: storepb.RaftLog.ReadLog:output_type -> storepb.ReplicaLog
+	15, // [15:19] is the sub-list for method output_type
+	11, // [11:15] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_storepb_proto_init() }
@@ -1241,9 +1484,9 @@ func file_storepb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_storepb_proto_rawDesc), len(file_storepb_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_storepb_proto_goTypes,
 		DependencyIndexes: file_storepb_proto_depIdxs,

@@ -295,3 +295,113 @@ var Deadlock_ServiceDesc = grpc.ServiceDesc{
 	},
 	Metadata: "storepb.proto",
 }
+
+const (
+	RaftLog_ReadLog_FullMethodName = "/storepb.RaftLog/ReadLog"
+)
+
+// RaftLogClient is the client API for RaftLog service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Shows a store's raft logs to people, for the shell's log command.
+type RaftLogClient interface {
+	// Returns the state of the store's replica of a region, and some of its entries. It needs neither
+	// a leader nor the other stores. Without such a replica, the status is NOT_FOUND.
+	ReadLog(ctx context.Context, in *ReadLogRequest, opts ...grpc.CallOption) (*ReplicaLog, error)
+}
+
+type raftLogClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewRaftLogClient(cc grpc.ClientConnInterface) RaftLogClient {
+	return &raftLogClient{cc}
+}
+
+func (c *raftLogClient) ReadLog(ctx context.Context, in *ReadLogRequest, opts ...grpc.CallOption) (*ReplicaLog, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReplicaLog)
+	err := c.cc.Invoke(ctx, RaftLog_ReadLog_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// RaftLogServer is the server API for RaftLog service.
+// All implementations must embed UnimplementedRaftLogServer
+// for forward compatibility.
+//
+// Shows a store's raft logs to people, for the shell's log command.
+type RaftLogServer interface {
+	// Returns the state of the store's replica of a region, and some of its entries. It needs neither
+	// a leader nor the other stores. Without such a replica, the status is NOT_FOUND.
+	ReadLog(context.Context, *ReadLogRequest) (*ReplicaLog, error)
+	mustEmbedUnimplementedRaftLogServer()
+}
+
+// UnimplementedRaftLogServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedRaftLogServer struct{}
+
+func (UnimplementedRaftLogServer) ReadLog(context.Context, *ReadLogRequest) (*ReplicaLog, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadLog not implemented")
+}
+func (UnimplementedRaftLogServer) mustEmbedUnimplementedRaftLogServer() {}
+func (UnimplementedRaftLogServer) testEmbeddedByValue()                 {}
+
+// UnsafeRaftLogServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to RaftLogServer will
+// result in compilation errors.
+type UnsafeRaftLogServer interface {
+	mustEmbedUnimplementedRaftLogServer()
+}
+
+func RegisterRaftLogServer(s grpc.ServiceRegistrar, srv RaftLogServer) {
+	// If the following call panics, it indicates UnimplementedRaftLogServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&RaftLog_ServiceDesc, srv)
+}
+
+func _RaftLog_ReadLog_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadLogRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RaftLogServer).ReadLog(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RaftLog_ReadLog_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RaftLogServer).ReadLog(ctx, req.(*ReadLogRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// RaftLog_ServiceDesc is the grpc.ServiceDesc for RaftLog service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var RaftLog_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "storepb.RaftLog",
+	HandlerType: (*RaftLogServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "ReadLog",
+			Handler:    _RaftLog_ReadLog_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "storepb.proto",
+}

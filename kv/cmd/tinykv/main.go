@@ -10,6 +10,7 @@
 //   - "backup" saves a cluster, and "restore" loads a backup into an empty cluster.
 //   - "verify-backup" checks a backup without a cluster.
 //   - "remove-failed-stores" is the last resort after quorum loss.
+//   - "log" prints the Raft logs of a stopped store.
 //   - "blacklist" prints the SQL that prepares TiDB for these stores.
 //
 // This package contains only flags and commands. The server is in package node. The cluster that
@@ -62,7 +63,7 @@ func newRootCommand() *cobra.Command {
 	root.SetFlagErrorFunc(explainFlagError)
 	root.AddCommand(
 		newServeCommand(), newSchedulerCommand(), newCertsCommand(),
-		newShellCommand(), newPlayCommand(), newSQLCommand(), newBlacklistCommand(),
+		newShellCommand(), newPlayCommand(), newSQLCommand(), newBlacklistCommand(), newLogCommand(),
 		newBackupCommand(), newRestoreCommand(), newVerifyBackupCommand(), newRemoveFailedStoresCommand(),
 	)
 	for _, cmd := range root.Commands() {

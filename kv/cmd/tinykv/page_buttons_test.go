@@ -67,6 +67,24 @@ func TestPageExplainsKilledStores(t *testing.T) {
 	})
 }
 
+func TestPageShowsAnEntrysCommand(t *testing.T) {
+	p := newTab(t, "3")
+	p.enter("put a '<b>1'")
+	p.Await(`state.regions[0].peers.every((peer) => peer.raft?.applied >= 11)`)
+	t.Run("click on an entry", func(t *testing.T) {
+		p := p.in(t)
+		click(p.Browser, `.member .entries [title="log 1 11"]`)
+		p.Await(lastEntry + `.textContent.includes("COMMAND")`)
+	})
+	t.Run("the button", func(t *testing.T) {
+		p := p.in(t)
+		click(p.Browser, "#show-entries")
+		p.Await(lastEntry + `.children[1].textContent === "log 1"`)
+		p.Await(lastEntry + `.textContent.includes('put "a" "<b>1"')`)
+		p.Screenshot("entries")
+	})
+}
+
 func TestPageForgetsARemovedStore(t *testing.T) {
 	p := newTab(t, "3")
 	p.enter("add-store", "drain 1")

@@ -30,6 +30,9 @@ const (
 // ErrInUse means that another process has locked the directory.
 var ErrInUse = errors.New("the directory is in use")
 
+// ErrNoIdentity means that no store has used the directory.
+var ErrNoIdentity = errors.New("not a store's data directory")
+
 // Dir is an open data directory.
 type Dir struct {
 	fs       vfs.FS
@@ -50,16 +53,12 @@ type Wanted struct {
 // unrelated files. Each error is a single line that says what to do. On error, the directory is
 // unchanged.
 func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
-	d := &Dir{fs: files, path: path}
-	data, err := d.read(identityName)
-	if errors.Is(err, fs.ErrNotExist) {
-		return d.create(want)
+	d, err := Existing(files, path)
+	if errors.Is(err, ErrNoIdentity) {
+		return (&Dir{fs: files, path: path}).create(want)
 	}
 	if err != nil {
-		return nil, unreadable(err)
-	}
-	if d.identity, err = decodeIdentity(data); err != nil {
-		return nil, fmt.Errorf("%s %w", d.file(identityName), err)
+		return nil, err
 	}
 	if err := d.identity.check(want); err != nil {
 		return nil, fmt.Errorf("data directory %s %w, or choose another directory", path, err)
@@ -67,15 +66,28 @@ func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
 	return d, nil
 }
 
+// Existing is like Open, but accepts any store's directory and never writes. It returns
+// ErrNoIdentity where Open would create a directory.
+func Existing(files vfs.FS, path string) (*Dir, error) {
+	d := &Dir{fs: files, path: path}
+	data, err := d.read(identityName)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s is %w: it has no %s file", path, ErrNoIdentity, identityName)
+	}
+	if err != nil {
+		return nil, unreadable(err)
+	}
+	if d.identity, err = decodeIdentity(data); err != nil {
+		return nil, fmt.Errorf("%s %w", d.file(identityName), err)
+	}
+	return d, nil
+}
+
 // IsStandalone reports whether path is the directory of a standalone store, on the real file
 // system. It returns false if it can't tell, in which case Open reports the cause.
 func IsStandalone(path string) bool {
-	data, err := os.ReadFile(filepath.Join(path, identityName))
-	if err != nil {
-		return false
-	}
-	id, err := decodeIdentity(data)
-	return err == nil && !id.Replicated
+	d, err := Existing(vfs.Default, path)
+	return err == nil && !d.identity.Replicated
 }
 
 // unreadable returns the error for a data directory that can't be read.

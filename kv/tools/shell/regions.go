@@ -1,4 +1,4 @@
-// Commands that list, split, merge, move and check regions.
+// Commands that list, split, merge, move and check regions, and show their logs.
 //
 // In a transactional cluster, regions begin at encoded keys. Users type and see the decoded keys.
 
@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"tinykv/internal/screen"
+	"tinykv/kv/node/logview"
 	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
 	"tinykv/kv/txn/mvcc/memcomparable"
@@ -74,6 +76,17 @@ func regionCommands() []command {
 			example: []string{"check 1"},
 			run:     runCheck,
 		},
+		{
+			name:  "log",
+			args:  "REGION [FROM [TO]]",
+			min:   1,
+			max:   3,
+			short: "show a region's Raft logs side by side",
+			long: "Without FROM, it shows the last entries. With FROM alone, it shows that entry's whole command.\n" +
+				"It asks each store, so it needs no leader.",
+			example: []string{"log 1", "log 1 6 20"},
+			run:     runLog,
+		},
 	}
 }
 
@@ -130,6 +143,24 @@ func runCheck(ctx context.Context, s *Shell, in input) (result, error) {
 	agreed, err := s.opts.Regions.Check(ctx, ids[0])
 	text := fmt.Sprintf("all replicas have checksum %s at index %d", agreed.Sum, agreed.Index)
 	return report{text, object{"checksum": agreed.Sum, "index": agreed.Index}}, err
+}
+
+// logResult is the result of the log command.
+type logResult struct{ logview.Table }
+
+func (r logResult) text() string { return r.Text(screen.DefaultColumns) }
+
+func runLog(ctx context.Context, s *Shell, in input) (result, error) {
+	ids, err := parseIDs(in.args[:1])
+	if err != nil {
+		return nil, err
+	}
+	span, err := logview.ParseSpan(string(in.arg(1)), string(in.arg(2)))
+	if err != nil {
+		return nil, err
+	}
+	table, err := s.opts.Regions.Log(ctx, ids[0], span)
+	return logResult{table}, err
 }
 
 func parseIDs(words [][]byte) (ids []uint64, err error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tinykv/internal/sys/failpoint"
+	"tinykv/kv/node/logview"
 	"tinykv/kv/node/statusapi"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	scheduler "tinykv/scheduler/client"
@@ -108,6 +109,10 @@ func (m *memoryCluster) Merge(_ context.Context, region, target uint64) error {
 
 func (m *memoryCluster) Check(_ context.Context, region uint64) (statusapi.Checksum, error) {
 	return statusapi.Checksum{Index: 9, Sum: "c0ffee"}, m.record("check", region)
+}
+
+func (m *memoryCluster) Log(_ context.Context, region uint64, span logview.Span) (logview.Table, error) {
+	return logview.Table{Region: region}, m.record("log", region, span.From, span.To)
 }
 
 func (m *memoryCluster) SplitRegions(_ context.Context, keys [][]byte) (created []uint64, done int, err error) {

@@ -15,6 +15,7 @@ import (
 
 	"tinykv/internal/screen"
 	"tinykv/kv/client"
+	"tinykv/kv/node/logview"
 	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
 	scheduler "tinykv/scheduler/client"
@@ -63,6 +64,7 @@ type Regions interface {
 	Undrain(ctx context.Context, store uint64) error
 	Merge(ctx context.Context, region, target uint64) error
 	Check(ctx context.Context, region uint64) (statusapi.Checksum, error)
+	Log(ctx context.Context, region uint64, span logview.Span) (logview.Table, error)
 }
 
 // Language is another language, such as SQL, that sees each line before the shell does.
@@ -266,6 +268,8 @@ func (s *Shell) write(res result) error {
 	case tableResult:
 		text = screen.Fit(res.textWithin(columns), columns)
 		text = joinLines(text, res.next)
+	case logResult:
+		text = res.Text(min(columns, max(s.columns, screen.Columns(out))))
 	case value:
 		if b, found := res.bytes(); found && s.printsForProgram() {
 			_, err := out.Write(append(b, '\n'))

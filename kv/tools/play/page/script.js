@@ -222,10 +222,17 @@ function drawRaft() {
       : [!silent && trouble(store), behind > (works(store) ? 2 : 0) && `${behind} behind`].filter(Boolean).join(", "));
     setText(indexes, raft ? `applied ${raft.applied} · committed ${raft.committed} · appended ${raft.appended}` : "");
     cells.forEach((index, i) => {
-      log.children[i].className = ["compacted", "applied", "committed", "appended"].find((kind) => index <= raft?.[kind]) ?? "";
+      const cell = log.children[i], last = index + step / 5 - 1;
+      const line = `log ${r.id} ${index}` + (last > index ? ` ${last}` : "");
+      cell.className = ["compacted", "applied", "committed", "appended"].find((kind) => index <= raft?.[kind]) ?? "";
+      const hasEntry = !["compacted", ""].includes(cell.className);
+      cell.title = hasEntry ? line : "";
+      cell.onclick = () => hasEntry && run(line);
     });
   });
 }
+
+$("show-entries").onclick = () => run(`log ${selected.region}`);
 
 const writePause = 250; // ms between two puts: slow enough to follow
 const writerSession = new Session();
