@@ -244,6 +244,12 @@ bench/study: labs ## real measurements for doc/optimizations (13 min)
 	$(call measured,real.csv)
 	$(LABS) study ladder --real $(delays) --svg doc/optimizations/charts/ladder-real.svg
 
+bench/knee: labs ## the real latency curve for doc/optimizations/latency.md (4 min)
+	$(LABS) study batched-proposals --real $(delays) --runs 1 --csv \
+		--sweep rate=50,400,800,3200,12800,64000 --sweep batch=16,4096 > bin/real-knee.csv
+	grep -E ',"real processes.*,(ops/s|p50 ms) o' bin/real-knee.csv > labs/study/testdata/real-knee.csv
+	go test ./labs/study -run RealKnee -update
+
 bench/redis: ## redis-benchmark on three stores, vs. redis-server
 	cd examples/redis && go test -timeout 40m -run '^TestBenchmarkTable$$' -table
 

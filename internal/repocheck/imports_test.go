@@ -30,6 +30,7 @@ var directions = map[string][]string{
 	"internal/browser":         {"internal/prerequisite"},
 	"internal/editor":          {},
 	"internal/explain":         {"internal/simkit", "internal/editor"},
+	"internal/load":            {},
 	"internal/prerequisite":    {},
 	"internal/screen":          {},
 	"internal/screen/help":     {"internal/screen"},
@@ -132,7 +133,7 @@ var directions = map[string][]string{
 		"kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica",
 		"kv/raftstore/store", "kv/server/fastcommit", "kv/txn", "kv/txn/lockwait", "kv/sim/isolation",
 		"kv/sim/regionmodel", "internal/simkit", "kv/sim/simstore", "kv/sim/txncluster", "raft", "raft/rafttest",
-		"scheduler/balance", "scheduler/cluster", "scheduler/tso",
+		"scheduler/balance", "scheduler/cluster", "scheduler/tso", "internal/load",
 	},
 	"kv/raftstore/store/storetest": {
 		"kv/engine", "kv/engine/mem", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog",

@@ -75,6 +75,10 @@ type Config struct {
 	Compression  string        // for messages and snapshots sent to other stores: "gzip", or "none" or "" for off
 	Faults       bool          // lets the status page cut connections to other stores and set fail points
 
+	// Limits on pipelining and batching, for measurements. 0 means 256 appends in flight to a
+	// follower, and any number of requests and messages in a turn of the store's loop.
+	MaxInflightMessages, MaxTurnEvents int
+
 	// Injected delays, for measurements. They require Faults. NetworkDelay is added to each round
 	// trip to Addr, and SyncDelay is the mean duration of a raft log sync.
 	NetworkDelay, SyncDelay time.Duration
@@ -131,12 +135,28 @@ func (c *Config) splitLimits() splitLimits {
 	return newSplitLimits(c.RegionMaxSize, c.RegionMaxKeys, c.RegionSplitSize)
 }
 
-// tuning returns the options for a store in a cluster, or an error if a name is unknown.
+// tuning returns the options for a store in a cluster, or an error if a flag is invalid.
 func (c *Config) tuning() (tuning.Options, error) {
 	o, err := tuning.New(c.With, c.Without)
 	o.Raft.ReadMode = c.ReadMode
 	o.Raft.ElectionTicks = electionTicks
-	return o, err
+	return o, cmp.Or(err,
+		setLimit(&o.Raft.MaxInflightMessages, c.MaxInflightMessages, "--raft-max-inflight-msgs", "pipelining"),
+		setLimit(&o.MaxTurnEvents, c.MaxTurnEvents, "--max-turn-events", "batching"))
+}
+
+// setLimit sets an option to a flag's value, unless that is 0. Turning the optimization off has
+// already set the same option, so the two can't be combined.
+func setLimit(option *int, value int, flag, optimization string) error {
+	switch {
+	case value < 0:
+		return fmt.Errorf("%s %d: use a positive number, or 0 for the default", flag, value)
+	case value > 0 && *option != 0:
+		return fmt.Errorf("use either %s or --without %s", flag, optimization)
+	case value > 0:
+		*option = value
+	}
+	return nil
 }
 
 // standalone reports whether the node is a cluster of its own.
@@ -153,7 +173,7 @@ func (c *Config) check() error {
 	if c.DataDir == "" {
 		return errors.New("no data directory: set --data-dir")
 	}
-	if _, err := c.tuning(); err != nil { // validates the names in With and Without
+	if _, err := c.tuning(); err != nil {
 		return err
 	}
 	if err := open.Check(c.Engine); err != nil {

@@ -18,6 +18,24 @@ func TestUnknownOptimizationIsRefused(t *testing.T) {
 	assert.ErrorContains(t, c.check(), "--with async: choose from async-apply, ")
 }
 
+func TestLimitsOfPipeliningAndBatchingReachTheOptions(t *testing.T) {
+	o, err := (&Config{MaxInflightMessages: 4, MaxTurnEvents: 8}).tuning()
+	require.NoError(t, err)
+	assert.Equal(t, 4, o.Raft.MaxInflightMessages)
+	assert.Equal(t, 8, o.MaxTurnEvents)
+}
+
+func TestWrongLimitsAreRefused(t *testing.T) {
+	for want, c := range map[string]Config{
+		"use a positive number":   {MaxTurnEvents: -1},
+		"or --without batching":   {MaxTurnEvents: 8, Without: []string{"batching"}},
+		"or --without pipelining": {MaxInflightMessages: 4, Without: []string{"pipelining"}},
+	} {
+		c.DataDir = "data"
+		assert.ErrorContains(t, c.check(), want)
+	}
+}
+
 func TestWrongDelaysAreRefused(t *testing.T) {
 	for want, c := range map[string]Config{
 		"set --faults too":        {SyncDelay: time.Millisecond},

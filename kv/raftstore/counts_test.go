@@ -161,7 +161,7 @@ func TestHeartbeatsOfARegion(t *testing.T) {
 func TestPutsShareNoSyncWithOneEventPerTurn(t *testing.T) {
 	options := func(o *Options) {
 		o.Log = slowLog{o.Log, rand.New(rand.NewPCG(o.StoreID, 8))}
-		o.OneEventPerTurn = true
+		o.MaxTurnEvents = 1
 	}
 	runCluster(t, options, func(c *cluster) {
 		leader := c.leader(1, 2, 3)

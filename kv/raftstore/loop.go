@@ -88,15 +88,15 @@ func (l *loop) copyStats() {
 	}
 }
 
-// handleEvents passes the pending events to the core: all of them, or only the first if
-// Options.OneEventPerTurn is set. It records the caller of each request.
+// handleEvents passes the pending events to the core: all of them, or at most
+// Options.MaxTurnEvents. It records the caller of each request.
 func (l *loop) handleEvents() {
 	events := l.pending
 	if len(events) == 0 {
 		return
 	}
-	if l.opts.OneEventPerTurn {
-		events = events[:1]
+	if limit := l.opts.MaxTurnEvents; limit > 0 {
+		events = events[:min(limit, len(events))]
 	}
 	l.pending = l.pending[len(events):]
 	now := l.now()

@@ -54,8 +54,9 @@ type Options struct {
 	// HibernateTicks is the number of ticks without a request before a region hibernates; 0 means
 	// never. See store.Config.
 	HibernateTicks int
-	// OneEventPerTurn disables batching so that its benefit can be measured.
-	OneEventPerTurn bool
+	// MaxTurnEvents limits the requests and messages that one turn takes, so that the benefit of
+	// batching can be measured; 0 means no limit.
+	MaxTurnEvents int
 	// AsyncApply applies client writes in a background goroutine. See store.Config.
 	AsyncApply bool
 	// SyncLog enables asynchronous log writes if it is not nil. It must make all completed writes

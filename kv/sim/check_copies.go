@@ -21,7 +21,7 @@ import (
 // region's latest state from its own disks. It runs after every disk write.
 func (c *Cluster) checkCopies() {
 	if c.meter != nil {
-		return // a measurement has no faults and may have thousands of regions
+		return // a measurement loses no disks and may have thousands of regions
 	}
 	for _, h := range c.model.Live {
 		state := h.Last()

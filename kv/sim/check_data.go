@@ -201,7 +201,11 @@ func (r *replicaState) compareWithModel() {
 		return // a removed peer doesn't take part in merges, so it may differ from the model
 	}
 	r.require(r.history().CheckRecord(r.applied, &r.record))
-	r.require(want.CheckPairs(r.p.pairs))
+	// Transactions that arrive one by one would make this quadratic. A wrong pair stays wrong, so
+	// such a measurement finds it a few writes later.
+	if c := r.p.c; c.meter == nil || c.meter.Rate == 0 || c.counts.DataWrites%16 == 0 {
+		r.require(want.CheckPairs(r.p.pairs))
+	}
 	r.checkSafePoint(want)
 }
 

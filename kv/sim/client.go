@@ -35,7 +35,7 @@ func (k callKind) String() string { return callNames[k] }
 type client struct {
 	number int
 	rnd    *rand.Rand
-	cache  routing.Cache
+	cache  *routing.Cache
 
 	followerReads bool // the client's gets may go to any replica
 }
@@ -46,6 +46,7 @@ func newClient(c *Cluster, number int) client {
 	return client{
 		number:        number,
 		rnd:           rand.New(rand.NewPCG(c.seed, 0xc11e47+uint64(number))),
+		cache:         new(routing.Cache),
 		followerReads: number < c.opts.FollowerReaders,
 	}
 }

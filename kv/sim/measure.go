@@ -5,9 +5,10 @@ package sim
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
+
+	"tinykv/internal/load"
 )
 
 const (
@@ -28,25 +29,25 @@ type meter struct {
 	Workload
 	c       *Cluster
 	result  Measurement
-	started int // how many operations have started
 	running int // how many coroutines are running: clients and their background work
+
+	arrivals []time.Duration // when each request is due; nil in a closed loop
 
 	requestsTo map[uint64]int // by store
 
 	readsByLog []bool          // by client: whether its current call is a put that represents a get
 	logReads   map[uint32]bool // the values of such puts
 
-	served []*attempt // with Workload.Record: the successful puts and gets
+	served map[int]servedCall // with Workload.Record: the successful puts and gets, by number
 }
 
 // Measure runs a workload. The same workload gives the same results on every machine. An error
-// means that an invariant was violated or that HibernateTicks is too high.
+// means that an invariant was violated, or that a part of the workload can't take effect.
 func Measure(w Workload) (Measurement, error) {
-	if w.HibernateTicks > maxHibernateTicks {
-		return Measurement{}, fmt.Errorf("idle regions would still be awake: with HibernateTicks above %d, "+
-			"raise measureFrom in kv/sim/measure.go", maxHibernateTicks)
-	}
 	w.Stores = cmp.Or(w.Stores, 3)
+	if err := w.check(); err != nil {
+		return Measurement{}, err
+	}
 	c := newCluster(cmp.Or(w.Seed, 1), Options{
 		Stores:   w.Stores,
 		Regions:  w.Regions,
@@ -60,22 +61,30 @@ func Measure(w Workload) (Measurement, error) {
 	m := &meter{
 		Workload:   w,
 		c:          c,
+		arrivals:   w.Starts,
 		requestsTo: map[uint64]int{},
 		readsByLog: make([]bool, w.Clients),
 		logReads:   map[uint32]bool{},
+		served:     map[int]servedCall{},
+	}
+	if w.Rate > 0 {
+		m.arrivals = w.Arrivals(c.seed)
+		// As in one application, the clients share a region cache. Otherwise each of them would
+		// have to find a new leader by itself.
+		for i := range c.clients {
+			c.clients[i].cache = c.clients[0].cache
+		}
 	}
 	c.meter = m
 	c.replaying = true // as in a replay, a crashed store stays down until a decision starts it
 	res := c.catch(func() {
 		m.prepare()
 		m.run()
-		m.result.Breakdown = m.breakdown()
+		m.result.Traces = m.traces()
 	})
 	m.result.Counts = res.Counts
 	slices.Sort(m.result.Latencies)
-	slices.Sort(m.result.Gets)
-	slices.Sort(m.result.Puts)
-	return m.result, res.Err
+	return m.result, cmp.Or(res.Err, m.checkFaultsHappened())
 }
 
 // prepare starts the stores and places the leaders.
@@ -105,6 +114,7 @@ func (m *meter) prepare() {
 	// Setup is not part of the measurement.
 	c.counts = Counts{}
 	m.result = Measurement{}
+	c.network.lossPerMille = m.LossPerMille
 }
 
 // runUntil processes the events scheduled before end.
@@ -127,7 +137,11 @@ func (m *meter) run() {
 	}
 	for m.running > 0 {
 		c.step()
-		if m.sinceLastAnswer() > stallTimeout {
+		if m.Grace > 0 && m.now() > m.graceFrom()+m.Grace {
+			m.giveUp()
+			return
+		}
+		if m.Grace == 0 && m.sinceLastAnswer() > stallTimeout {
 			c.fail("liveness", "no operation has succeeded for %v", stallTimeout)
 		}
 	}
@@ -138,13 +152,36 @@ func (m *meter) run() {
 // sinceLastAnswer returns the time since the last successful operation.
 func (m *meter) sinceLastAnswer() time.Duration { return m.c.now - measureFrom - m.result.Elapsed }
 
+// graceFrom returns the time of the last arrival or, in a closed loop, of the last response.
+func (m *meter) graceFrom() time.Duration {
+	if len(m.arrivals) == 0 {
+		return m.result.Elapsed
+	}
+	return m.arrivals[len(m.arrivals)-1]
+}
+
+// giveUp ends a run in which requests are still waiting, some perhaps for a free client.
+func (m *meter) giveUp() {
+	r := &m.result
+	for n := len(r.Samples); n < len(m.arrivals); n++ {
+		r.Samples = append(r.Samples, load.Sample{Number: n, Start: m.arrivals[n]})
+	}
+	for n, s := range r.Samples {
+		if !s.Answered {
+			r.Samples[n].Latency = m.now() - s.Start
+		}
+	}
+	r.LongestStall = max(r.LongestStall, m.sinceLastAnswer())
+}
+
 // wantsMore reports whether a client should start another operation.
 func (m *meter) wantsMore() bool {
-	if m.Starts != nil {
-		return m.started < len(m.Starts)
+	started := len(m.result.Samples)
+	if m.arrivals != nil {
+		return started < len(m.arrivals)
 	}
 	if m.Operations > 0 {
-		return m.started < m.Operations
+		return started < m.Operations
 	}
 	return m.result.Elapsed < m.Duration
 }
@@ -154,6 +191,9 @@ func (m *meter) spawn(body func(*transactor)) {
 	m.running++
 	t := m.c.newTransactor(func(t *transactor) {
 		t.deadline = never
+		if m.Rate > 0 {
+			t.cache = m.c.clients[0].cache
+		}
 		body(t)
 		m.running--
 	})
@@ -162,44 +202,50 @@ func (m *meter) spawn(body func(*transactor)) {
 
 // runClient runs the i-th client's operations.
 func (m *meter) runClient(t *transactor, i int) {
-	c := m.c
+	r := &m.result
 	for !t.stopped && m.wantsMore() {
-		isGet := m.Operation == OpGet && !IsWrite(m.started, m.WritePercent)
-		m.started++
-		if m.Starts != nil {
-			t.wait(1 + m.Starts[i]) // never 0, which would wait for a round
-		} else if m.Think > 0 {
-			t.wait(t.upTo(m.Think))
+		n := len(r.Samples)
+		due := m.nextDue(t, n)
+		r.Samples = append(r.Samples, load.Sample{Number: n, Start: due})
+		if due > m.now() {
+			t.wait(due - m.now())
 		}
-		began := c.now
 		switch m.Operation {
 		case OpTransaction:
 			m.insert(t)
 		case OpUpdate:
 			m.update(t)
 		default:
-			m.call(t, i, isGet)
+			m.call(t, i, n)
 		}
-		r := &m.result
-		r.Latencies = append(r.Latencies, c.now-began)
-		if m.WritePercent > 0 && isGet {
-			r.Gets = append(r.Gets, c.now-began)
-		} else if m.WritePercent > 0 {
-			r.Puts = append(r.Puts, c.now-began)
+		if t.stopped {
+			return
 		}
+		latency := m.now() - due
+		r.Samples[n].Latency = latency
+		r.Samples[n].Answered = true
+		r.Latencies = append(r.Latencies, latency)
 		r.LongestStall = max(r.LongestStall, m.sinceLastAnswer())
-		r.Elapsed = c.now - measureFrom
+		r.Elapsed = m.now()
 	}
 }
 
-// IsWrite reports whether the n-th operation (counting from 0) in a mixed workload is a put. Puts
-// are spread evenly, so even a short run gets its exact share.
-func IsWrite(n, percent int) bool { return n*percent%100 < percent }
+// nextDue returns when the n-th request is due. If all clients were busy, that is in the past.
+func (m *meter) nextDue(t *transactor, n int) time.Duration {
+	switch {
+	case m.arrivals != nil:
+		return m.arrivals[n] + 1 // after the faults at the same time
+	case m.Think > 0:
+		return m.now() + t.upTo(m.Think)
+	}
+	return m.now()
+}
 
-// call puts or gets a key for the i-th client. After each timeout it tries the next store, until it
-// succeeds.
-func (m *meter) call(t *transactor, i int, isGet bool) {
+// call runs the n-th request, a put or a get, for the i-th client. After each timeout it tries the
+// next store, until it succeeds.
+func (m *meter) call(t *transactor, i, n int) {
 	c := m.c
+	isGet := m.OperationName(n) == "get"
 	d := Decision{Verb: VerbCall, Client: i, What: "get", Keys: []int{m.chooseKey(t, i)}, For: stallTimeout}
 	m.readsByLog[i] = isGet && m.LogReads
 	if !isGet || m.LogReads {
@@ -215,20 +261,21 @@ func (m *meter) call(t *transactor, i int, isGet bool) {
 	if c.clients[i].followerReads {
 		d.Store = m.replicaFor(i, d.Store)
 	}
-	for !t.stopped {
+	for attempts := 0; !t.stopped; d.Store = m.storeAfter(d.Store, 1) {
 		d.Value = c.lastCall + 1
 		call := c.startCall(&d)
 		t.wait(0) // until the call ends
-		if call.err == nil {
-			if d.What == "get" && call.attempt.process.id == leader {
-				m.countLeaderGet(call.attempt)
-			}
-			if m.Record {
-				m.served = append(m.served, call.attempt)
-			}
-			return
+		attempts += call.tries
+		if call.err != nil || t.stopped {
+			continue
 		}
-		d.Store = m.storeAfter(d.Store, 1)
+		if d.What == "get" && call.attempt.process.id == leader {
+			m.countLeaderGet(call.attempt)
+		}
+		if m.Record {
+			m.served[n] = servedCall{call.attempt, attempts}
+		}
+		return
 	}
 }
 

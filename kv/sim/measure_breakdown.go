@@ -13,13 +13,19 @@ import (
 	"tinykv/raft"
 )
 
-// Breakdown splits up the mean latency. When several things happen at once for a request, the time
-// counts toward the first field that applies.
+// Trace says how a put or get was served.
+type Trace struct {
+	Breakdown
+	Attempts int // how many times the client tried
+}
+
+// Breakdown splits up a latency. When several things happen at once for a request, the time counts
+// toward the first field that applies.
 type Breakdown struct {
 	Network time.Duration // a message that the request needs is in flight
 	Sync    time.Duration // the leader, or the follower that completes the quorum, is syncing the request's entry
 	Apply   time.Duration // the leader is writing the batch with that entry
-	Queue   time.Duration // the rest: waiting behind other work, and CPU time for requests and messages
+	Queue   time.Duration // the rest: waiting behind other work, failed attempts, and CPU time
 }
 
 // journey holds the timings of an attempt.
@@ -29,38 +35,61 @@ type journey struct {
 	readInLoop     bool          // the server had no lease for the read
 }
 
-// breakdown returns the mean over all served requests.
-func (m *meter) breakdown() (mean Breakdown) {
-	if len(m.served) == 0 {
-		return mean
+// servedCall is the last of a request's attempts.
+type servedCall struct {
+	*attempt
+	attempts int
+}
+
+// traces returns a trace for each sample, or nil without Workload.Record.
+func (m *meter) traces() []Trace {
+	if !m.Record {
+		return nil
 	}
-	spans := slices.Clone(m.result.Spans)
+	spans := slices.DeleteFunc(slices.Clone(m.result.Spans), func(s Span) bool {
+		return s.Lost || s.Kind == SpanRequest || s.Kind == SpanReply
+	})
 	slices.SortStableFunc(spans, func(a, b Span) int { return cmp.Compare(a.Start, b.Start) })
-	for _, a := range m.served {
-		j := &a.journey
-		path := requestPath{network: []Interval{j.request, j.reply}, end: j.reply.Start, spans: spans}
-		path.followers = m.Stores / 2
-		if a.call.kind == callPut {
-			path.addWrite(a.process.id, j.admitted, m.c.model.outcome(a.value).Applied.Entry.Index)
-		} else if j.readInLoop {
-			path.addRead(a.process.id, j.admitted, m.Raft.ReadMode)
+	traces := make([]Trace, len(m.result.Samples))
+	for n, sample := range m.result.Samples {
+		if served, ok := m.served[n]; ok {
+			traces[n] = Trace{m.breakdown(served.attempt, sample.Latency, spans), served.attempts}
 		}
-		network := covered(path.network)
-		withSync := covered(path.network, path.syncs)
-		withApply := covered(path.network, path.syncs, path.applies)
-		mean.Network += network
-		mean.Sync += withSync - network
-		mean.Apply += withApply - withSync
-		mean.Queue += j.reply.End - a.call.start + measureFrom - withApply
 	}
-	n := time.Duration(len(m.served))
-	return Breakdown{Network: mean.Network / n, Sync: mean.Sync / n, Apply: mean.Apply / n, Queue: mean.Queue / n}
+	return traces
+}
+
+// breakdown splits up the latency of a request, given the attempt that succeeded.
+func (m *meter) breakdown(a *attempt, latency time.Duration, spans []Span) Breakdown {
+	j := &a.journey
+	path := requestPath{
+		spans:     spans,
+		region:    a.region,
+		end:       j.reply.Start,
+		followers: m.Stores / 2,
+		network:   []Interval{j.request, j.reply},
+	}
+	if a.call.kind == callPut {
+		path.addWrite(a.process.id, j.admitted, m.c.model.outcome(a.value).Applied.Entry.Index)
+	} else if j.readInLoop {
+		path.addRead(a.process.id, j.admitted, m.Raft.ReadMode)
+	}
+	network := covered(path.network)
+	withSync := covered(path.network, path.syncs)
+	withApply := covered(path.network, path.syncs, path.applies)
+	return Breakdown{
+		Network: network,
+		Sync:    withSync - network,
+		Apply:   withApply - withSync,
+		Queue:   latency - withApply,
+	}
 }
 
 // requestPath collects the intervals during which work was done for one request.
 type requestPath struct {
-	spans []Span        // all spans, sorted by start time
-	end   time.Duration // when the store replied
+	spans  []Span // the stores' spans, sorted by start time
+	region uint64
+	end    time.Duration // when the store replied
 
 	followers int // how many must respond for a quorum
 
@@ -85,7 +114,8 @@ func (p *requestPath) addMessage(
 ) (frame Span, found raft.Message) {
 	frame = p.first(from, func(s *Span) bool {
 		for i := range s.Messages {
-			if m := &s.Messages[i].Raft; m.Type == kind && !m.Reject && matches(s, m) {
+			m := &s.Messages[i].Raft
+			if s.Messages[i].RegionID == p.region && m.Type == kind && !m.Reject && matches(s, m) {
 				found = *m
 				return true
 			}
@@ -115,7 +145,7 @@ func (p *requestPath) addWrite(leader uint64, from time.Duration, index uint64) 
 		return s.To == ack.From && m.Index+uint64(len(m.Entries)) >= index
 	})
 	covering := func(kind SpanKind, store uint64) Interval {
-		covers := func(s *Span) bool { return s.Kind == kind && s.From == store && s.index >= index }
+		covers := func(s *Span) bool { return s.Kind == kind && s.From == store && s.indexes[p.region] >= index }
 		return p.first(from, covers).Interval
 	}
 	p.syncs = append(p.syncs, covering(SpanSync, leader), covering(SpanSync, ack.From))

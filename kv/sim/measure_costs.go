@@ -39,10 +39,11 @@ type threads struct {
 
 // oneWay returns a message's travel time between two stores, or between Clients and a store.
 func (m *meter) oneWay(a, b uint64) time.Duration {
+	roundTrip := m.RoundTrip
 	if m.RoundTrips != nil {
-		return m.RoundTrips(a, b) / 2
+		roundTrip = m.RoundTrips(a, b)
 	}
-	return m.RoundTrip / 2
+	return (roundTrip + max(m.SlowLinks[a], m.SlowLinks[b])) / 2
 }
 
 // transfer returns how long it takes for bytes that a store sends now to arrive.
@@ -208,8 +209,11 @@ func (m *meter) send(p *process, frame []replica.Message) {
 	m.result.Frames++
 	m.result.Bytes += bytes
 
-	delay := m.transfer(p, target.id, bytes)
-	lost := m.c.network.link(p.id, target.id).cut || !target.Running()
+	l := m.c.network.link(p.id, target.id)
+	l.sent++
+	dropped := m.c.draw(drawMessage, p.id, target.id, l.sent).below(1000) < m.c.network.lossPerMille
+	lost := dropped || l.cut || !target.Running()
+	delay := m.transfer(p, target.id, bytes) + l.delay
 	m.record(Span{Kind: SpanFrame, Interval: m.next(delay), From: p.id, To: target.id, Messages: frame, Lost: lost})
 	if lost {
 		return

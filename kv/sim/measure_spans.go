@@ -36,7 +36,7 @@ type Span struct {
 	Messages []replica.Message // the contents of a frame
 	Lost     bool              // the frame never arrives
 
-	index uint64 // the last entry in region 1 covered by a sync or batch
+	indexes map[uint64]uint64 // by region: the last entry covered by a sync or batch
 }
 
 // now returns the time since the start of the measurement.
@@ -89,13 +89,24 @@ func (m *meter) recordSync(p *process, took Interval) {
 	if !m.Record {
 		return
 	}
-	log, _, _ := p.Log.State(1) // disks don't fail in a measurement
-	m.record(Span{Kind: SpanSync, Interval: took, From: p.id, To: p.id, index: log.Last.Index})
+	indexes := map[uint64]uint64{}
+	for _, r := range p.replicas {
+		log, _, _ := p.Log.State(r.id) // disks don't fail in a measurement
+		indexes[r.id] = log.Last.Index
+	}
+	m.record(Span{Kind: SpanSync, Interval: took, From: p.id, To: p.id, indexes: indexes})
 }
 
 // recordApply records the batch that the store has just written.
 func (m *meter) recordApply(p *process, took Interval) {
-	m.record(Span{Kind: SpanApply, Interval: took, From: p.id, To: p.id, index: p.replica(1).applied})
+	if !m.Record {
+		return
+	}
+	indexes := map[uint64]uint64{}
+	for _, r := range p.replicas {
+		indexes[r.id] = r.applied
+	}
+	m.record(Span{Kind: SpanApply, Interval: took, From: p.id, To: p.id, indexes: indexes})
 }
 
 func (m *meter) note(at uint64, text string) {
@@ -107,6 +118,7 @@ func (m *meter) published(r *replicaState, v *replica.View) {
 	switch {
 	case v.Leads() && !r.view.Leads():
 		m.note(r.p.id, fmt.Sprint("leads t", v.Term))
+		m.result.Elections = append(m.result.Elections, Election{At: m.now(), Store: r.p.id})
 	case !v.Leads() && r.view.Leads():
 		m.note(r.p.id, "steps down")
 	}

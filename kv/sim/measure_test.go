@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/load"
 	"tinykv/kv/sim"
 	"tinykv/raft"
 )
@@ -14,10 +15,9 @@ import (
 // onePut returns a workload with a single put on three stores.
 func onePut() sim.Workload {
 	return sim.Workload{
-		Costs:      sim.Costs{RoundTrip: 10 * time.Millisecond, Sync: time.Millisecond},
-		Regions:    1,
-		Clients:    1,
-		Operations: 1,
+		Costs:   sim.Costs{RoundTrip: 10 * time.Millisecond, Sync: time.Millisecond},
+		Pattern: load.Pattern{Clients: 1, Operations: 1},
+		Regions: 1,
 	}
 }
 
@@ -87,7 +87,25 @@ func TestBreakdownFollowsTheRequest(t *testing.T) {
 		c.change(&w)
 		m, err := sim.Measure(w)
 		require.NoError(t, err)
-		assert.Equal(t, c.want, m.Breakdown, name)
+		assert.Equal(t, c.want, m.Traces[0].Breakdown, name)
+	}
+}
+
+// Each store leads a region, and each client writes to another one.
+func TestBreakdownFollowsARequestInEachRegion(t *testing.T) {
+	const ms = time.Millisecond
+	w := onePut()
+	w.Regions = 3
+	w.Record = true
+	w.Apply = 3 * ms
+	w.Pattern = load.Pattern{Clients: 3}
+	w.Starts = []time.Duration{0, 100 * ms, 200 * ms, 300 * ms}
+	m, err := sim.Measure(w)
+	require.NoError(t, err)
+	require.Len(t, m.Traces, 4)
+	for n, trace := range m.Traces {
+		assert.Equal(t, sim.Trace{Breakdown: sim.Breakdown{Network: 20 * ms, Sync: ms, Apply: 3 * ms}, Attempts: 1},
+			trace, "request %d", n)
 	}
 }
 
@@ -98,8 +116,8 @@ func TestMixedWorkloadHasItsShareOfPuts(t *testing.T) {
 		w.Operations = 100
 		m, err := sim.Measure(w)
 		require.NoError(t, err)
-		assert.Len(t, m.Puts, percent)
-		assert.Len(t, m.Gets, 100-percent)
+		assert.Equal(t, percent, m.Writes)
+		assert.Equal(t, 100-percent, m.Reads)
 	}
 }
 
@@ -111,7 +129,7 @@ func TestStoreSaturates(t *testing.T) {
 	} {
 		m, err := sim.Measure(sim.Workload{
 			Costs: costs, Regions: 1, Raft: raft.Config{ReadMode: raft.ReadLease},
-			Operation: sim.OpGet, ValueBytes: 1000, Clients: 100, Operations: 100,
+			Operation: sim.OpGet, ValueBytes: 1000, Pattern: load.Pattern{Clients: 100, Operations: 100},
 		})
 		require.NoError(t, err)
 		assert.Equal(t, 110*time.Millisecond, m.Elapsed, name)
@@ -141,7 +159,7 @@ func TestDistributionDecidesTheLoadOfTheBusiestStore(t *testing.T) {
 		m, err := sim.Measure(sim.Workload{
 			Costs: sim.Costs{RoundTrip: time.Microsecond}, Raft: raft.Config{ReadMode: raft.ReadLease},
 			Stores: 20, Regions: 20, Replicas: 3,
-			Operation: sim.OpGet, Keys: keys, Clients: 1, Operations: 1000,
+			Operation: sim.OpGet, Keys: keys, Pattern: load.Pattern{Clients: 1, Operations: 1000},
 		})
 		require.NoError(t, err)
 		assert.GreaterOrEqual(t, m.MostRequests, want.least, keys)

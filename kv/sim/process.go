@@ -195,8 +195,8 @@ func (p *process) coreSource() rand.Source {
 // chooseLoop decides how the store's driver behaves in this incarnation.
 func (p *process) chooseLoop() {
 	p.maxEvents = math.MaxInt
-	if m := p.c.meter; m != nil && m.OneEventPerTurn {
-		p.maxEvents = 1
+	if m := p.c.meter; m != nil && m.MaxTurnEvents > 0 {
+		p.maxEvents = m.MaxTurnEvents
 	}
 	if p.c.faults {
 		chance := p.c.draw(drawLoop, p.id, uint64(p.incarnation))

@@ -3,6 +3,7 @@
 package study
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,10 +21,11 @@ const clearly = 1.1
 type verdict string
 
 const (
-	better  verdict = "▲ better"
-	worse   verdict = "▼ worse"
-	unclear verdict = "no clear difference"
-	tooFew  verdict = "too few runs"
+	better   verdict = "▲ better"
+	worse    verdict = "▼ worse"
+	unclear  verdict = "no clear difference"
+	tooFew   verdict = "too few runs"
+	tooShort verdict = "too few samples"
 )
 
 // difference compares a figure with and without the optimization.
@@ -36,6 +38,7 @@ type difference struct {
 
 // comparison is the result of an experiment.
 type comparison struct {
+	off, on   sample
 	measured  []difference
 	predicted []difference // for real processes: the simulator's result, if it has the experiment
 }
@@ -67,14 +70,16 @@ func (d difference) gain() float64 {
 // must agree on its direction. This is a sign test.
 func (l *lab) differ(m Metric, off, on sample) difference {
 	d := difference{metric: m, off: off.median(m), on: on.median(m), lowest: math.Inf(1), verdict: unclear}
-	for i := range off {
-		f := factor(off[i][m], on[i][m])
+	for i := range off.runs {
+		f := factor(off.runs[i].Figures[m], on.runs[i].Figures[m])
 		d.lowest = min(d.lowest, f)
 		d.highest = max(d.highest, f)
 	}
 	agree := d.lowest > 1 || d.highest < 1
 	switch {
-	case len(off) < l.mode.RunsForVerdict:
+	case math.IsNaN(d.off) || math.IsNaN(d.on):
+		d.verdict = tooShort
+	case len(off.runs) < l.mode.RunsForVerdict:
 		d.verdict = tooFew
 	case agree && d.gain() > clearly:
 		d.verdict = better
@@ -84,19 +89,60 @@ func (l *lab) differ(m Metric, off, on sample) difference {
 	return d
 }
 
+// overload says which sides of a comparison didn't keep up with the arrivals. It is empty if both
+// did.
+func overload(off, on sample) string {
+	switch {
+	case off.isOverloaded() && on.isOverloaded():
+		return "both overloaded"
+	case off.isOverloaded():
+		return "off overloaded"
+	case on.isOverloaded():
+		return "on overloaded"
+	}
+	return ""
+}
+
 // Variants returns the experiment without and with its optimization.
 func (e *Experiment) Variants(s request.Setting) (off, on Variant) {
-	off = Variant{Workload: adjust(e.Workload, s), Experiment: e.Name}
-	off.Operations *= max(1, e.Longer)
+	off = Variant{Workload: adjust(e.Workload, s), Setting: s, Experiment: e.Name, Side: "off"}
+	if off.Rate == 0 {
+		off.Operations *= max(1, e.Longer)
+	}
 	on = off
-	on.On = true
+	on.On, on.Side = true, "on"
 	if e.Off != nil {
 		e.Off(&off.Workload)
 	} else {
 		turn(&off.Workload, false, e.switchName())
 		turn(&on.Workload, true, e.switchName())
 	}
+	setLimits(&off.Workload, s)
+	setLimits(&on.Workload, s)
 	return off, on
+}
+
+// flags returns the flags that apply to the experiment.
+func (e *Experiment) flags() []string {
+	w := &e.Workload
+	if w.Clients == 0 { // the experiment has no cluster
+		return []string{"runs"}
+	}
+	flags := []string{"network", "disk", "value", "with", "without", "sweep", "runs", "requests"}
+	hasFaults := len(w.Faults) > 0
+	if w.Duration == 0 || hasFaults { // otherwise it is about idle regions, not load
+		flags = append(flags, "clients", "rate", "window", "batch", "loss")
+	}
+	if !hasFaults { // the faults assume three stores, and change which of them are followers
+		flags = append(flags, "stores")
+	}
+	if !hasFaults && w.Regions == 1 { // with more regions, the other stores lead too
+		flags = append(flags, "slow-follower", "slow-followers")
+	}
+	if w.Operation == sim.OpGet {
+		flags = append(flags, "writes")
+	}
+	return flags
 }
 
 // check returns an error if the request doesn't suit the experiment.
@@ -104,32 +150,36 @@ func (e *Experiment) check(r *request.Request) error {
 	if err := e.checkSides(r.Real); err != nil {
 		return err
 	}
-	flags := []string{"network", "disk", "value", "with", "without", "sweep", "runs"}
-	switch {
-	case e.Workload.Clients == 0: // the experiment has no cluster
-		flags = []string{"runs"}
-	case e.Workload.Duration == 0: // otherwise it is about faults or idle regions, not load
-		flags = append(flags, "clients")
-	}
-	if e.Workload.Clients > 0 && len(e.Workload.Faults) == 0 { // the faults assume three stores
-		flags = append(flags, "stores")
-	}
-	if e.Workload.Operation == sim.OpGet {
-		flags = append(flags, "writes")
-	}
-	if err := checkFlags(r, flags...); err != nil {
+	if err := cmp.Or(checkFlags(r, e.flags()...), e.checkLimits(r)); err != nil {
 		return err
 	}
 	if isFixed(r.Setting, e.switchName()) {
 		return errOwnSwitch(e.switchName())
 	}
-	for _, s := range r.Sweep.Settings(r.Setting) {
+	for _, s := range r.Settings() {
 		off, on := e.Variants(s)
 		for _, v := range []Variant{off, on} {
 			if err := checkWorkload(&v.Workload, r.Real); err != nil {
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// checkLimits returns an error if the workload could never reach the request's window or batch
+// size.
+func (e *Experiment) checkLimits(r *request.Request) error {
+	has := func(flag string) bool { return slices.Contains(r.Flags(), flag) }
+	off, _ := e.Variants(r.Settings()[0])
+	isSerial := off.Rate == 0 && !has("clients") && off.Clients <= off.Regions
+	switch {
+	case has("window") && !appends(&off.Workload):
+		return errors.New("--window doesn't apply, because gets need no appends: add --writes 10%")
+	case has("window") && isSerial:
+		return errors.New("--window doesn't apply to one request at a time in a region: add --clients or --rate")
+	case has("batch") && isSerial && off.Clients == 1:
+		return errors.New("--batch doesn't apply to one request at a time: add --clients or --rate")
 	}
 	return nil
 }
@@ -153,33 +203,38 @@ func errOwnSwitch(name string) error {
 	return fmt.Errorf("the experiment toggles %s itself: name other switches in --with and --without", name)
 }
 
-// setting describes how the experiment runs.
-func (l *lab) setting(e *Experiment) string {
+// setting describes how the experiment runs and what its figures are.
+func (l *lab) setting(e *Experiment) string { return l.caption(l.conditions(e)) }
+
+// conditions describes the experiment's workload.
+func (l *lab) conditions(e *Experiment) string {
 	text := e.What
 	if e.Assumes != "" {
 		text += " (" + e.Assumes + ")"
 	}
-	if _, on := e.Variants(l.Setting); on.Clients > 0 {
-		text += "; " + describe(&on.Workload, l.Request)
+	if _, on := e.Variants(l.Settings()[0]); on.Clients > 0 {
+		text += "; " + l.describe(&on.Workload)
 	}
-	return l.caption(text)
+	return text
 }
 
 // compare measures an experiment. The result includes the mode's metrics and the experiment's own,
-// provided the mode measured them.
-func (l *lab) compare(ctx context.Context, e *Experiment) (differences []difference, err error) {
+// provided that at least one side has a figure for them.
+func (l *lab) compare(ctx context.Context, e *Experiment) (c comparison, err error) {
 	off, on := e.Variants(l.Setting)
 	samples, err := l.measure(ctx, e.Name, []Variant{off, on})
 	if err != nil {
-		return nil, err
+		return c, err
 	}
-	metrics := slices.Concat(l.mode.Metrics, e.Better, e.Worse, e.Shown, mixedMetrics)
+	c.off, c.on = samples[0], samples[1]
+	metrics := slices.Concat(l.mode.Metrics, e.Better, e.Worse, e.Shown, mixedMetrics, []Metric{Unanswered})
 	for i, m := range metrics {
-		if _, measured := samples[0][0][m]; measured && slices.Index(metrics, m) == i {
-			differences = append(differences, l.differ(m, samples[0], samples[1]))
+		isKnown := func(s sample) bool { return s.has(m) && !isMissing(s.median(m)) }
+		if slices.ContainsFunc(samples, isKnown) && slices.Index(metrics, m) == i {
+			c.measured = append(c.measured, l.differ(m, c.off, c.on))
 		}
 	}
-	return differences, nil
+	return c, nil
 }
 
 // comparisonTable returns the result of compare as a table.

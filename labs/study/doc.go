@@ -23,4 +23,6 @@
 //  5. An experiment's two drawings differ.
 //  6. Every table and picture says whether it is simulated or real.
 //  7. An experiment runs only if its switch reaches the cluster, so off and on are never the same.
+//  8. Each flag changes the run or is refused.
+//  9. A run with a fault or loss is an open loop, unless the user asks for clients.
 package study

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"tinykv/internal/load"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/sim"
 	"tinykv/labs/study/chart"
@@ -100,7 +101,7 @@ func (k *Sketch) lanes() []uint64 {
 func (k *Sketch) run(w sim.Workload, starts []time.Duration) (events []chart.Event, err error) {
 	w.Costs = sim.Costs{RoundTrip: w.RoundTrip, Sync: w.Sync, Apply: max(w.Apply, w.Sync/10)}
 	w.Starts = starts
-	w.Clients = len(starts)
+	w.Pattern = load.Pattern{Clients: len(starts), Duration: w.Duration}
 	w.Regions = min(w.Regions, 4)
 	w.Stores = 3
 	w.OneLeader = true

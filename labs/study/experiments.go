@@ -36,6 +36,7 @@ func (e *Experiment) switchName() string { return cmp.Or(e.Switch, e.Name) }
 // The sweeps used on the pages.
 const (
 	byClients = "clients=1,4,16,64,256"
+	byRate    = "rate=250,500,2000,8000,32000,64000"
 	byNetwork = "network=200us,1ms,5ms,30ms"
 	byDisk    = "disk=100us,500us,2ms,10ms"
 )
@@ -71,7 +72,6 @@ func quiet(w *sim.Workload) {
 func faults(list ...sim.Decision) change {
 	return func(w *sim.Workload) {
 		w.Faults = list
-		w.Think = 20 * time.Millisecond
 		w.Duration = 6 * time.Second
 	}
 }
@@ -108,7 +108,7 @@ var Experiments = []Experiment{
 		AlsoCalled: []string{"batch", "batching", "batch and pipeline"},
 		Workload:   workload(sim.OpPut, 64, zones),
 		Better:     []Metric{Throughput, P50, Syncs},
-		Sweep:      byClients,
+		Sweep:      byRate,
 	},
 	{
 		Name: "coalesced-appends", What: "puts",
@@ -212,7 +212,7 @@ var Experiments = []Experiment{
 		Name: "pre-vote", What: "puts, while a follower is partitioned for 4s and rejoins",
 		AlsoCalled: []string{"prevote"},
 		Workload:   workload(sim.OpPut, 1, zones, faults(cut(1, 3), cut(3, 1), cut(2, 3), cut(3, 2), heal)),
-		Better:     []Metric{LongestStall},
+		Better:     []Metric{P99, LongestStall},
 		Sketch: Sketch{
 			Starts: at(0), Lanes: []uint64{1, 3}, From: 500 * time.Millisecond, Change: lasting(5 * time.Second),
 			Only: []raft.MessageType{
@@ -223,7 +223,7 @@ var Experiments = []Experiment{
 	{
 		Name: "check-quorum", What: "puts, while the leader receives nothing from its followers for 4s",
 		Workload: workload(sim.OpPut, 1, zones, readIndex, faults(cut(2, 1), cut(3, 1), heal)),
-		Better:   []Metric{LongestStall},
+		Better:   []Metric{P99, LongestStall},
 		Sketch: Sketch{
 			Starts: at(0), Lanes: []uint64{2, 1, 3}, From: 500 * time.Millisecond,
 			Only: []raft.MessageType{raft.MsgHeartbeat, raft.MsgVote, raft.MsgVoteResp},
@@ -233,7 +233,7 @@ var Experiments = []Experiment{
 		Name: "rejection-hints", What: "puts, while a new leader needs a follower that is 4s behind",
 		AlsoCalled: []string{"fast backup"},
 		Workload:   workload(sim.OpPut, 1, cities, faults(cut(1, 3), cut(2, 3), transfer, heal, stopLeader)),
-		Better:     []Metric{LongestStall, Messages},
+		Better:     []Metric{P99, LongestStall, Messages},
 		Sketch: Sketch{
 			Starts: at(600, 700, 800), Lanes: []uint64{2, 3}, From: heal.At,
 			Only: []raft.MessageType{raft.MsgApp, raft.MsgAppResp},
@@ -245,7 +245,7 @@ var Experiments = []Experiment{
 		AlsoCalled: []string{"transfer leader"},
 		Workload:   workload(sim.OpPut, 1, zones, faults(transfer, stopLeader, restartLeader)),
 		Off:        faults(stopLeader, restartLeader),
-		Better:     []Metric{LongestStall},
+		Better:     []Metric{P99, LongestStall},
 		Sketch: Sketch{
 			Starts: at(0), Lanes: []uint64{1, 2, 3}, Change: lasting(7 * time.Second),
 			Only: []raft.MessageType{raft.MsgTimeoutNow, raft.MsgVote, raft.MsgVoteResp},

@@ -33,6 +33,8 @@ type table struct {
 	Heading       string // the heading for the row labels; may be empty
 	Columns       []string
 	Rows          []row
+	Hidden        int    // this many columns at the end appear only in JSON and CSV
+	Footer        string // a text chart for the terminal; may be empty
 	Judged        string // the column that the rows' notes are about; "" means the whole row
 }
 
@@ -58,10 +60,11 @@ func isMissing(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }
 // cells returns the table as text, with the headings in the first row and the notes in the last
 // column.
 func (t *table) cells() [][]string {
-	cells := [][]string{slices.Concat([]string{t.Heading}, t.Columns, []string{""})}
+	shown := len(t.Columns) - t.Hidden
+	cells := [][]string{slices.Concat([]string{t.Heading}, t.Columns[:shown], []string{""})}
 	for _, r := range t.Rows {
 		line := []string{r.Label}
-		for _, v := range r.Values {
+		for _, v := range r.Values[:shown] {
 			line = append(line, either(isMissing(v), "-", chart.Number(v)))
 		}
 		cells = append(cells, append(line, r.Note))

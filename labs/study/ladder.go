@@ -78,7 +78,7 @@ func (l *lab) ladders(ctx context.Context) (all report, err error) {
 	}
 	for _, ladder := range []ladder{writeLadder, readLadder} {
 		roundTrips := []time.Duration{rack, distantCities}
-		if l.Real || l.Network != 0 || l.Sweep.Name == "network" {
+		if l.Real || slices.Contains(l.Flags(), "network") {
 			roundTrips = []time.Duration{l.Network}
 		}
 		for _, roundTrip := range roundTrips {
@@ -128,8 +128,9 @@ func (d ladder) variants(w sim.Workload, s request.Setting) (labels []string, va
 	}
 	variants = make([]Variant, len(labels))
 	for i := range variants {
-		variants[i].Workload = adjust(w, s)
+		variants[i] = Variant{Workload: adjust(w, s), Setting: s, Side: labels[i]}
 		climb(&variants[i].Workload, s, rungs[:i])
+		setLimits(&variants[i].Workload, s)
 	}
 	return labels, variants
 }
@@ -147,7 +148,7 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 	parts := []string{string(inQueue), string(inNetwork), string(inSync), string(inApply)}
 	t := table{
 		Name:    title,
-		Setting: l.caption(describe(&variants[0].Workload, l.Request)) + starMeans,
+		Setting: l.caption(l.describe(&variants[0].Workload)) + starMeans,
 		Columns: slices.Concat([]string{string(Throughput), meanColumn}, parts, []string{string(Messages)}),
 	}
 	var bars []chart.Rung
@@ -155,12 +156,13 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 		bar := chart.Rung{Name: labels[i], Throughput: s.median(Throughput)}
 		mean := 0.0
 		for _, part := range parts {
-			bar.Millis = append(bar.Millis, s.median(Metric(part)))
-			mean += s.median(Metric(part))
+			value := s.median(Metric(part))
+			bar.Millis = append(bar.Millis, either(isMissing(value), 0, value)) // no request was answered
+			mean += value
 		}
 		bars = append(bars, bar)
 		values := slices.Concat([]float64{bar.Throughput, mean}, bar.Millis, []float64{s.median(Messages)})
-		t.add(bar.Name, "", values...)
+		t.add(bar.Name, s.note(), values...)
 	}
 	if l.Reference != "" {
 		if t, err = l.besideReference(t); err != nil {
@@ -199,7 +201,7 @@ func (l *lab) besideReference(yours table) (table, error) {
 		for _, column := range shown {
 			values = append(values, r.Values[slices.Index(yours.Columns, column)], reference(r.Label, column))
 		}
-		both.add(r.Label, stageOf[strings.Trim(r.Label, "+ *")], values...)
+		both.add(r.Label, strings.TrimSpace(stageOf[strings.Trim(r.Label, "+ *")]+" "+r.Note), values...)
 	}
 	return both, nil
 }

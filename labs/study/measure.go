@@ -1,4 +1,4 @@
-// Metrics and repeated measurement of workloads.
+// Repeated measurement of workloads.
 
 package study
 
@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -17,142 +18,83 @@ import (
 	"tinykv/labs/study/request"
 )
 
-// Metric is the name of a measured number (a figure), with its unit.
-type Metric string
-
-// The metrics. A per-operation metric is the total across all stores divided by the number of
-// operations. Lower is better, except for Throughput.
-const (
-	Throughput   Metric = "ops/s"
-	P50          Metric = "p50 ms"
-	P99          Metric = "p99 ms"
-	GetP50       Metric = "get p50 ms" // if gets and puts are mixed
-	GetP99       Metric = "get p99 ms"
-	PutP50       Metric = "put p50 ms"
-	InLoop       Metric = "% leader's gets in loop" // those that had no lease or didn't use it
-	LongestStall Metric = "longest pause ms"        // between two successful operations
-	Messages     Metric = "messages/op"             // between stores
-	Frames       Metric = "frames/op"               // network frames carrying these messages
-	Bytes        Metric = "bytes/op"                // the size of these frames
-	Syncs        Metric = "syncs/op"                // raft log syncs
-	Entries      Metric = "entries sent/op"         // each log entry is sent to two followers
-	DataWrites   Metric = "data batches/op"
-	Requests     Metric = "requests/op" // from clients to stores
-	Aborts       Metric = "aborts/op"   // transaction attempts aborted by a conflict
-	Busiest      Metric = "busiest %"   // the busiest store's share of the requests
-)
-
-// mixedMetrics exist only if gets and puts are mixed, in which case a table includes them all.
-var mixedMetrics = []Metric{GetP50, GetP99, PutP50, InLoop}
-
-// The components of the mean latency, in milliseconds. See sim.Breakdown.
-const (
-	inQueue   Metric = "queue"
-	inNetwork Metric = "network"
-	inSync    Metric = "sync"
-	inApply   Metric = "apply"
-)
-
-// Figures are the results of one run.
-type Figures map[Metric]float64
-
 // Variant is one of the configurations a study compares.
 type Variant struct {
 	sim.Workload
+	Setting    request.Setting // what the user has changed
 	Experiment string
-	On         bool // the experiment's optimization is on
+	On         bool   // the experiment's optimization is on
+	Side       string // "off", "on", or a row in a larger study
 }
-
-// Timings returns Throughput, P50 and P99. latencies must be non-empty and sorted in ascending
-// order.
-func Timings(latencies []time.Duration, elapsed time.Duration) Figures {
-	n := len(latencies)
-	return Figures{
-		Throughput: float64(n) / elapsed.Seconds(),
-		P50:        millis(latencies[n/2]),
-		P99:        millis(latencies[(n-1)*99/100]),
-	}
-}
-
-func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
 // Measurer measures each of the given variants once, in order.
-type Measurer func(context.Context, *request.Request, []Variant) ([]Figures, error)
+type Measurer func(context.Context, *request.Request, []Variant) ([]Run, error)
 
 // OneByOne returns a Measurer for variants that don't share any setup.
-func OneByOne(measure func(context.Context, *request.Request, Variant) (Figures, error)) Measurer {
-	return func(ctx context.Context, r *request.Request, variants []Variant) (all []Figures, err error) {
+func OneByOne(measure func(context.Context, *request.Request, Variant) (Run, error)) Measurer {
+	return func(ctx context.Context, r *request.Request, variants []Variant) (all []Run, err error) {
 		for _, v := range variants {
-			figures, err := measure(ctx, r, v)
+			run, err := measure(ctx, r, v)
 			if err != nil {
 				return nil, err
 			}
-			all = append(all, figures)
+			all = append(all, run)
 		}
 		return all, nil
 	}
 }
 
-// simulate measures a variant once, in virtual time.
-func simulate(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
-	m, err := sim.Measure(v.Workload)
-	if err != nil {
-		return nil, fmt.Errorf("seed %d: %w", v.Seed, err)
-	}
-	f := Timings(m.Latencies, m.Elapsed)
-	if len(m.Gets) > 0 && len(m.Puts) > 0 {
-		gets := Timings(m.Gets, m.Elapsed)
-		f[GetP50], f[GetP99] = gets[P50], gets[P99]
-		f[PutP50] = Timings(m.Puts, m.Elapsed)[P50]
-		f[InLoop] = 100 * float64(m.LoopGets) / float64(max(1, m.LeaderGets))
-	}
-	f[LongestStall] = millis(m.LongestStall)
-	f[Busiest] = 100 * float64(m.MostRequests) / float64(m.Requests)
-	f[inQueue] = millis(m.Breakdown.Queue)
-	f[inNetwork] = millis(m.Breakdown.Network)
-	f[inSync] = millis(m.Breakdown.Sync)
-	f[inApply] = millis(m.Breakdown.Apply)
-	totals := map[Metric]int{
-		Messages:   m.Messages,
-		Frames:     m.Frames,
-		Bytes:      m.Bytes,
-		Syncs:      m.LogSyncs,
-		Entries:    m.Entries,
-		DataWrites: m.DataWrites,
-		Requests:   m.Requests,
-		Aborts:     m.Aborts,
-	}
-	for metric, total := range totals {
-		f[metric] = float64(total) / float64(len(m.Latencies))
-	}
-	return f, nil
+// sample holds all runs of a variant.
+type sample struct {
+	variant *Variant
+	runs    []Run
 }
 
-// sample holds all runs of a variant.
-type sample []Figures
+// has reports whether any run has measured a metric.
+func (s sample) has(m Metric) bool {
+	return slices.ContainsFunc(s.runs, func(run Run) bool {
+		_, measured := run.Figures[m]
+		return measured
+	})
+}
 
-// median returns the median of a metric.
+// median returns the median of a metric. It is NaN if the figure is NaN in any run.
 func (s sample) median(m Metric) float64 {
 	var values []float64
-	for _, run := range s {
-		values = append(values, run[m])
+	for _, run := range s.runs {
+		values = append(values, run.Figures[m])
 	}
 	slices.Sort(values)
 	n := len(values)
-	return (values[(n-1)/2] + values[n/2]) / 2
+	return either(math.IsNaN(values[0]), math.NaN(), (values[(n-1)/2]+values[n/2])/2)
 }
+
+// isOverloaded reports whether the cluster didn't keep up with the arrivals. An outage also delays
+// requests, so with a fault, only those that never got an answer count.
+func (s sample) isOverloaded() bool {
+	if len(s.variant.Faults) > 0 {
+		return s.variant.Rate > 0 && s.median(Unanswered) > 0
+	}
+	return s.median(Throughput)*clearly < float64(s.variant.Rate)
+}
+
+// note returns the note for a row with only this sample.
+func (s sample) note() string { return either(s.isOverloaded(), "overloaded", "") }
 
 // lab serves one request.
 type lab struct {
 	*request.Request
 	mode     Mode
 	progress io.Writer
+	requests *requestFile // nil without --requests
 }
 
 func (l *lab) runs() int { return cmp.Or(l.Runs, l.mode.Runs) }
 
+const simulated = "simulated"
+
 // kind says whether the figures are simulated or real. Every table and picture begins with it.
-func (l *lab) kind() string { return either(l.Real, "real processes", "simulated") }
+func (l *lab) kind() string { return either(l.Real, "real processes", simulated) }
 
 // medians describes what a table's figures are.
 func (l *lab) medians() string {
@@ -169,10 +111,13 @@ func (l *lab) caption(setting string) string { return l.kind() + "; " + setting 
 // Every other round runs them in reverse order, so that a machine that slows down doesn't favour
 // any of them.
 func (l *lab) measure(ctx context.Context, name string, variants []Variant) ([]sample, error) {
+	samples := make([]sample, len(variants))
 	for i := range variants {
-		if err := checkWorkload(&variants[i].Workload, l.Real); err != nil {
+		v := &variants[i]
+		if err := checkWorkload(&v.Workload, l.Real); err != nil {
 			return nil, err
 		}
+		samples[i].variant = v
 	}
 	var jobs []Variant
 	var variantOf []int // by job
@@ -183,23 +128,46 @@ func (l *lab) measure(ctx context.Context, name string, variants []Variant) ([]s
 			}
 			v := variants[i]
 			v.Seed = uint64(round + 1)
+			v.Record = v.Record || (l.requests != nil && !transacts(&v.Workload))
 			jobs = append(jobs, v)
 			variantOf = append(variantOf, i)
 		}
 	}
 
-	results := make([]Figures, len(jobs))
+	// Runs finish in any order, and are collected in the order of their jobs.
+	var mu sync.Mutex // guards finished, next and samples
+	finished := map[int][]Run{}
+	next := 0
 	err := l.each(ctx, name, len(jobs), l.mode.Batch, func(first int) error {
-		end := min(first+l.mode.Batch, len(jobs))
-		figures, err := l.mode.Measure(ctx, l.Request, jobs[first:end])
-		copy(results[first:end], figures)
+		runs, err := l.mode.Measure(ctx, l.Request, jobs[first:min(first+l.mode.Batch, len(jobs))])
+		mu.Lock()
+		defer mu.Unlock()
+		finished[first] = runs
+		for err == nil && finished[next] != nil {
+			batch := finished[next]
+			delete(finished, next)
+			for _, run := range batch {
+				err = cmp.Or(err, l.collect(name, &jobs[next], run, &samples[variantOf[next]], len(variants)))
+				next++
+			}
+		}
 		return err
 	})
-	samples := make([]sample, len(variants))
-	for job, i := range variantOf {
-		samples[i] = append(samples[i], results[job])
-	}
 	return samples, err
+}
+
+// collect adds a run to its sample and writes its requests. Only a comparison of two variants draws
+// individual requests, so larger studies don't keep them in memory.
+func (l *lab) collect(name string, job *Variant, run Run, s *sample, variants int) (err error) {
+	if l.requests != nil {
+		err = l.requests.add(name, l.kind(), job, &run)
+	}
+	run.traces = nil
+	if variants > 2 {
+		run.Samples = nil
+	}
+	s.runs = append(s.runs, run)
+	return err
 }
 
 // progressInterval is the minimum time between progress lines.

@@ -8,6 +8,7 @@ package study
 
 import (
 	"encoding/csv"
+	"fmt"
 	"math"
 	"os"
 	"strconv"
@@ -47,7 +48,8 @@ func TestPageExplainsEachDifferenceFromRealCounts(t *testing.T) {
 	skipUnlessAsked(t)
 	figures := readRealFigures(t, "real.csv")
 	_, explanations, _ := strings.Cut(readPage(t, "model.md"), "<!-- end -->")
-	cells := [][]string{{"simulated / real", "", string(Messages), string(Syncs), string(DataWrites)}}
+	cells := [][]string{{"experiment", "count", "simulated", "real"}}
+	compared := 0
 	for _, e := range RealExperiments() {
 		if e.checkSides(true) != nil {
 			continue
@@ -56,23 +58,21 @@ func TestPageExplainsEachDifferenceFromRealCounts(t *testing.T) {
 		samples, err := newLab(request.Request{}).measure(t.Context(), e.Name, []Variant{off, on})
 		require.NoError(t, err)
 		for i, side := range []string{"off", "on"} {
-			row := []string{either(i == 0, e.Name, ""), side}
 			for _, m := range []Metric{Messages, Syncs, DataWrites} {
 				measured, found := figures[realFigure{e.Name, string(m), "real " + side}]
 				require.True(t, found, "testdata/real.csv lacks %s: see the top of this file", e.Name)
-				simulated := samples[i].median(m)
-				cell := chart.Number(simulated) + " / " + chart.Number(measured)
-				if farApart(simulated, measured) {
-					explained := strings.Contains(explanations, "`"+e.Name+"`")
-					assert.True(t, explained, "model.md must explain %s, %s: %s is %s", e.Name, side, m, cell)
-					cell = "**" + cell + "**"
+				predicted := samples[i].median(m)
+				compared++
+				if farApart(predicted, measured) {
+					row := []string{e.Name + ", " + side, string(m), chart.Number(predicted), chart.Number(measured)}
+					assert.Contains(t, explanations, "`"+e.Name+"`", "model.md must explain %v", row)
+					cells = append(cells, row)
 				}
-				row = append(row, cell)
 			}
-			cells = append(cells, row)
 		}
 	}
-	checkGenerated(t, "model.md", markdown(cells))
+	const summary = "Of %d counts, all but these agree within a factor of 1.5:\n\n"
+	checkGenerated(t, "model.md", fmt.Sprintf(summary, compared)+markdown(cells))
 }
 
 // storedRuns are the measurements from make bench NAME=study. Each has a panel in the chart of
@@ -122,7 +122,7 @@ func gainRows(t *testing.T, e *Experiment) []chart.GainRow {
 		_, section, _ := strings.Cut(readPage(t, "model.md"), "### "+run.heading)
 		section, _, _ = strings.Cut(section, "\n#")
 		for i, m := range metrics {
-			g := storedGain(t, figures, e.Name, m, factorOf(predicted, m))
+			g := storedGain(t, figures, e.Name, m, factorOf(predicted.measured, m))
 			rows[i].Gains = append(rows[i].Gains, g)
 			explained := strings.Contains(section, "`"+e.Name+"`")
 			assert.True(t, explained || !g.Missed, "model.md, %q must explain %s, %s: %+v", run.heading, e.Name, m, g)

@@ -74,7 +74,7 @@ func ourNames(words []string) (names []string) {
 }
 
 // resolveSwitches replaces each name in --with and --without with its switches. It returns an error
-// if a name has none or the two lists contradict each other.
+// if a name has none or a list contradicts another flag.
 func resolveSwitches(r *request.Request) error {
 	for _, list := range []*[]string{&r.With, &r.Without} {
 		var resolved []string
@@ -90,6 +90,11 @@ func resolveSwitches(r *request.Request) error {
 	for _, name := range r.With {
 		if slices.Contains(r.Without, name) {
 			return fmt.Errorf("use either --with %s or --without %[1]s", name)
+		}
+	}
+	for _, limit := range [][2]string{{"window", "pipelining"}, {"batch", "batching"}} {
+		if slices.Contains(r.Flags(), limit[0]) && slices.Contains(r.Without, limit[1]) {
+			return fmt.Errorf("use either --%s or --without %s", limit[0], limit[1])
 		}
 	}
 	return nil

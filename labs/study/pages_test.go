@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -29,6 +30,12 @@ import (
 var update = flag.Bool("update", false, "write the tables and charts of doc/optimizations")
 
 const pages = "../../doc/optimizations"
+
+// Runs have a small heap and produce a lot of garbage, so collecting less often saves time.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	m.Run()
+}
 
 func newLab(r request.Request) *lab { return &lab{Request: &r, mode: Virtual, progress: io.Discard} }
 
@@ -105,20 +112,33 @@ func TestPagesShowTheCurrentResults(t *testing.T) {
 			checkPrediction(t, &e, c.measured)
 			result := &one.tables[0]
 			want := fmt.Sprintf("%s\n\n`make study NAME=%s`: %s.\n\n%s",
-				prediction(&e), e.Name, result.Setting, markdown(result.cells()))
+				prediction(&e), e.Name, result.Setting, markdown(mainColumns(result)))
 
+			pictures, shows := one.pictures, either(len(e.Workload.Faults) > 0, "over time", "distribution")
 			if e.Sweep != "" {
 				require.NoError(t, l.Sweep.Set(e.Sweep))
 				curves, err := l.sweep(t.Context(), &e)
 				require.NoError(t, err)
 				t.Log(terminal{}.table(&curves.tables[0]))
-				checkFile(t, "charts/"+e.Name+".svg", chart.SVG(curves.pictures...))
-				want += fmt.Sprintf("\nWith `FLAGS='--sweep %s'`:\n\n", e.Sweep)
-				want += fmt.Sprintf("![How the gain depends on the %s](charts/%s.svg)\n", l.Sweep.Name, e.Name)
+				pictures = append(pictures, curves.pictures...)
+				shows += ", and a sweep"
+				want += fmt.Sprintf("\nThe curves add `FLAGS='--sweep %s'`.\n", e.Sweep)
 			}
+			checkFile(t, "charts/"+e.Name+".svg", chart.SVG(pictures...))
+			want += fmt.Sprintf("\n![Latency %s](charts/%s.svg)\n", shows, e.Name)
 			checkGenerated(t, e.Name+".md", want)
 		})
 	}
+}
+
+// mainColumns returns a comparison's cells without the range of factors, and with only the clear
+// verdicts.
+func mainColumns(t *table) (cells [][]string) {
+	for _, line := range t.cells() {
+		verdict := strings.Replace(line[len(line)-1], string(unclear), "", 1)
+		cells = append(cells, []string{line[0], line[1], line[2], strings.TrimSpace(line[3] + " " + verdict)})
+	}
+	return cells
 }
 
 func TestPagesShowTheLargeStudies(t *testing.T) {
@@ -173,11 +193,11 @@ func prediction(e *Experiment) string {
 		}
 		return strings.Join(names, ", ")
 	}
-	text := "**Gets better:** " + list(e.Better) + "."
+	text := "**Prediction:** better " + list(e.Better)
 	if len(e.Worse) > 0 {
-		text += " **Gets worse:** " + list(e.Worse) + "."
+		text += "; worse " + list(e.Worse)
 	}
-	return text
+	return text + "."
 }
 
 // The guide has a table of the costs of a single operation. The TinyKV rows are measured here. The
@@ -220,10 +240,12 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 	}))
 }
 
-// markdown formats a table whose first row holds the headings.
+// markdown formats a table whose first row holds the headings. It omits an empty last column.
 func markdown(cells [][]string) string {
+	isUsed := slices.ContainsFunc(cells, func(row []string) bool { return row[len(row)-1] != "" })
 	var b strings.Builder
 	for i, row := range cells {
+		row = either(isUsed, row, row[:len(row)-1])
 		b.WriteString("| " + strings.Join(row, " | ") + " |\n")
 		if i == 0 {
 			b.WriteString(strings.Repeat("|---", len(row)) + "|\n")

@@ -40,12 +40,12 @@ func RealExperiments() []Experiment {
 
 // simulator returns the lab that predicts the results of a lab with real processes.
 func (l *lab) simulator() *lab {
-	r := request.Request{Setting: l.Setting, Sweep: l.Sweep}
+	r := request.Request{Setting: l.Setting, Sweep: l.Sweep, Family: l.Family, Runs: l.Runs}
 	r.Network = cmp.Or(r.Network, oneMachine.Network)
 	r.Disk = cmp.Or(r.Disk, oneMachine.Disk)
 	mode := Virtual
 	mode.Metrics = l.mode.Metrics
-	return &lab{Request: &r, mode: mode, progress: l.progress}
+	return &lab{Request: &r, mode: mode, progress: l.progress, requests: l.requests}
 }
 
 // predicts reports whether the lab runs real processes and the simulator can also run the
@@ -108,8 +108,8 @@ func (l *lab) realRungs(ctx context.Context, d ladder, w sim.Workload) (report, 
 	labels, variants := d.variants(w, l.Setting)
 
 	simulator := l.simulator()
-	_, simulated := d.variants(w, simulator.Setting)
-	predicted, err := simulator.measure(ctx, title+", simulated", simulated)
+	_, modelled := d.variants(w, simulator.Setting)
+	predicted, err := simulator.measure(ctx, title+", simulated", modelled)
 	if err != nil {
 		return report{}, err
 	}
@@ -118,7 +118,7 @@ func (l *lab) realRungs(ctx context.Context, d ladder, w sim.Workload) (report, 
 		return report{}, err
 	}
 
-	setting := own.caption(describe(&variants[0].Workload, l.Request))
+	setting := own.caption(l.describe(&variants[0].Workload))
 	t := table{Name: title, Setting: setting + l.predictionSetting() + starMeans}
 	metrics := []Metric{Throughput, P50, Messages}
 	for _, m := range metrics {
@@ -130,7 +130,7 @@ func (l *lab) realRungs(ctx context.Context, d ladder, w sim.Workload) (report, 
 		for _, m := range metrics {
 			values = append(values, measured[i].median(m), predicted[i].median(m))
 		}
-		t.add(label, "", values...)
+		t.add(label, measured[i].note(), values...)
 		bars = append(bars, chart.BarRow{Name: label, Values: values[:2]})
 	}
 	picture := chart.Bars(title, t.Setting, []string{"real ops/s", "simulated ops/s"}, bars)

@@ -21,9 +21,9 @@ import (
 func realLab(name string, s request.Setting) *lab {
 	l := newLab(request.Request{Names: strings.Fields(name), Setting: s, Real: true})
 	l.mode.Experiments = RealExperiments()
-	l.mode.Measure = OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
+	l.mode.Measure = OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Run, error) {
 		value := either(v.On, 300.0, 100.0)
-		return Figures{Throughput: value, P50: value, Messages: value}, nil
+		return Run{Figures: Figures{Throughput: value, P50: value, Messages: value}}, nil
 	})
 	return l
 }

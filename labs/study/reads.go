@@ -25,17 +25,18 @@ func (l *lab) reads(ctx context.Context) (report, error) {
 	w := adjust(workload(sim.OpGet, 16, zones, writes(10)), l.Setting)
 	variants := make([]Variant, len(ways))
 	for i := range variants {
-		variants[i].Workload = w
+		variants[i] = Variant{Workload: w, Setting: l.Setting, Side: ways[i].name}
 		for j := 1; j < len(ways); j++ {
 			turn(&variants[i].Workload, j <= i, ways[j].adds)
 		}
+		setLimits(&variants[i].Workload, l.Setting)
 	}
 	samples, err := l.measure(ctx, title, variants)
 	if err != nil {
 		return report{}, err
 	}
 
-	t := table{Name: title, Setting: l.caption(describe(&w, l.Request))}
+	t := table{Name: title, Setting: l.caption(l.describe(&w))}
 	metrics := []Metric{Throughput, GetP50, GetP99, PutP50, Messages, Syncs}
 	for _, m := range metrics {
 		t.Columns = append(t.Columns, string(m))
@@ -46,7 +47,7 @@ func (l *lab) reads(ctx context.Context) (report, error) {
 		for _, m := range metrics {
 			values = append(values, samples[i].median(m))
 		}
-		t.add(way.name, "", values...)
+		t.add(way.name, samples[i].note(), values...)
 
 		sketch := getAfterPut
 		if variants[i].FollowerReads {

@@ -4,6 +4,7 @@
 package study
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -23,22 +24,24 @@ type namedWorkload struct {
 
 // besideThreeStores returns a table comparing each workload with the same one on three stores. The
 // workloads differ only in their operation. The report is empty unless the user asked for more
-// stores and didn't ask for a sweep.
+// stores, without a sweep or slow followers.
 func (l *lab) besideThreeStores(ctx context.Context, rows ...namedWorkload) (report, error) {
-	if l.Stores <= usualReplicas || l.Sweep.Name != "" {
+	if l.Stores <= usualReplicas || l.Sweep.Name != "" || l.SlowFollower > 0 {
 		return report{}, nil
 	}
 	var variants []Variant
 	for _, row := range rows {
-		three := Variant{Workload: row.Workload}
+		more := Variant{Workload: row.Workload, Setting: l.Setting, Side: row.name}
+		setLimits(&more.Workload, l.Setting)
+		three := more
 		three.Stores = usualReplicas
-		variants = append(variants, three, Variant{Workload: row.Workload})
+		variants = append(variants, three, more)
 	}
 	shared := rows[0].Workload
 	shared.Stores = 0 // the columns show the store count
 	t := table{
 		Name:    fmt.Sprintf("%d stores vs. %d", l.Stores, usualReplicas),
-		Setting: l.caption(describe(&shared, l.Request)),
+		Setting: l.caption(l.describe(&shared)),
 		Heading: "stores",
 	}
 	samples, err := l.measure(ctx, t.Name, variants)
@@ -55,7 +58,7 @@ func (l *lab) besideThreeStores(ctx context.Context, rows ...namedWorkload) (rep
 		for _, m := range metrics {
 			values = append(values, samples[2*i].median(m), samples[2*i+1].median(m))
 		}
-		t.add(row.name, "", values...)
+		t.add(row.name, cmp.Or(samples[2*i].note(), samples[2*i+1].note()), values...)
 	}
 	return report{tables: []table{t}}, nil
 }

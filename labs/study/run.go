@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"tinykv/internal/load"
 	"tinykv/internal/screen"
 	"tinykv/labs/study/chart"
 	"tinykv/labs/study/request"
@@ -48,11 +49,15 @@ type largeStudy struct {
 	flags []string
 }
 
+// oneRegionFlags apply to the studies of puts and gets in one region.
+var oneRegionFlags = []string{
+	"network", "disk", "clients", "rate", "value", "writes", "stores", "window", "batch", "loss", "slow-follower",
+	"slow-followers", "runs", "requests",
+}
+
 var largeStudies = []largeStudy{
-	{"ladder", (*lab).ladders, []string{
-		"network", "disk", "clients", "value", "writes", "stores", "with", "without", "sweep", "runs",
-	}},
-	{"reads", (*lab).reads, []string{"network", "disk", "clients", "value", "writes", "stores", "runs"}},
+	{"ladder", (*lab).ladders, append([]string{"with", "without", "sweep"}, oneRegionFlags...)},
+	{"reads", (*lab).reads, oneRegionFlags},
 	{"scale-out", (*lab).scaleOut, []string{"stores", "network", "disk", "runs"}},
 	{"geo", (*lab).geo, []string{"replicas", "network", "disk", "with", "without", "runs"}},
 	{"election-timeout", (*lab).electionTimeouts, []string{"network", "disk"}},
@@ -83,8 +88,11 @@ func (m Mode) Main() {
 
 // serve runs the requested studies and writes their results.
 func (l *lab) serve(ctx context.Context, w io.Writer) error {
-	text := either(l.JSON || l.CSV, io.Discard, w)
-	all, err := l.run(ctx, text)
+	l.requests = newRequestFile(l.Requests)
+	all, err := l.run(ctx, either(l.JSON || l.CSV, io.Discard, w))
+	if l.requests != nil {
+		err = errors.Join(err, l.requests.close())
+	}
 	if len(all.tables) == 0 || ctx.Err() != nil {
 		return err
 	}
@@ -95,7 +103,9 @@ func (l *lab) serve(ctx context.Context, w io.Writer) error {
 	if l.CSV {
 		errs = append(errs, all.writeCSV(w))
 	}
-	if l.SVG != "" {
+	if l.SVG != "" && len(all.pictures) == 0 {
+		errs = append(errs, errors.New("this experiment has no picture: omit --svg"))
+	} else if l.SVG != "" {
 		errs = append(errs, l.save(l.SVG, chart.SVG(all.pictures...)))
 	}
 	if l.HTML != "" {
@@ -138,14 +148,28 @@ func (l *lab) run(ctx context.Context, w io.Writer) (all report, err error) {
 	for i, study := range studies {
 		one, err := study(l, ctx)
 		for _, t := range one.tables {
-			fmt.Fprintln(w, terminalOf(w).table(&t))
+			fmt.Fprintln(w, terminalOf(w).table(&t)+t.Footer)
 		}
+		l.explainOverload(one)
 		all.append(one)
 		if err != nil {
 			return all, fmt.Errorf("%s: %w", names[i], err)
 		}
 	}
 	return all, nil
+}
+
+const overloadMeans = `Overloaded: the cluster can't keep up with the rate, and ops/s is all it serves.
+Its latencies would keep growing in a longer run.`
+
+// explainOverload says what an overload means, if a table reports one.
+func (l *lab) explainOverload(r report) {
+	for _, t := range r.tables {
+		if slices.ContainsFunc(t.Rows, func(r row) bool { return strings.HasSuffix(r.Note, "overloaded") }) {
+			fmt.Fprintln(l.progress, overloadMeans)
+			return
+		}
+	}
 }
 
 // runner runs one study.
@@ -200,32 +224,44 @@ func (e *Experiment) run(l *lab, ctx context.Context) (report, error) {
 	if err != nil {
 		return one, err
 	}
-	if changesNothing(either(l.Real, c.predicted, c.measured)) {
+	if changesNothing(either(l.Real, c.predicted, c.measured)) && overload(c.off, c.on) == "" {
 		fmt.Fprintf(l.progress, "%s: all figures are identical in the simulator. Either this workload doesn't use "+
 			"the optimization, or its code is in a file from an unfinished stage.\n", e.Name)
 	}
-	_, on := e.Variants(l.Setting)
-	three, err := l.besideThreeStores(ctx, namedWorkload{e.Name + " on", on.Workload})
+	three, err := l.besideThreeStores(ctx, namedWorkload{e.Name + " on", c.on.variant.Workload})
 	one.append(three)
 	return one, err
 }
 
-// experiment returns an experiment's table, and its drawing if the request names a file for it.
+// experiment returns an experiment's table and the picture of its latencies. It adds the drawing if
+// the request names a file for it.
 func (l *lab) experiment(ctx context.Context, e *Experiment) (one report, c comparison, err error) {
 	// The simulator runs first because it finds an invariant violation within a second.
+	var prediction comparison
 	if l.predicts(e) {
-		if c.predicted, err = l.simulator().compare(ctx, e); err != nil {
+		if prediction, err = l.simulator().compare(ctx, e); err != nil {
 			return one, c, fmt.Errorf("in the simulator: %w", err)
 		}
 	}
-	if c.measured, err = l.compare(ctx, e); err != nil {
+	if c, err = l.compare(ctx, e); err != nil {
 		return one, c, err
 	}
+	c.predicted = prediction.measured
+
+	t := l.comparisonTable(e, c.measured)
 	if l.Real {
-		return report{tables: []table{l.realTable(e, c)}}, c, nil
+		t = l.realTable(e, c)
 	}
-	one.tables = []table{l.comparisonTable(e, c.measured)}
-	if l.SVG != "" || l.HTML != "" {
+	if note := overload(c.off, c.on); note != "" {
+		t.Rows[0].Note = note // next to the throughput
+	}
+	if load.Answered(c.off.runs[0].Samples)+load.Answered(c.on.runs[0].Samples) > 0 {
+		var picture *chart.Picture
+		picture, t.Footer = l.latencies(e, &c)
+		one.pictures = append(one.pictures, picture)
+	}
+	one.tables = []table{t}
+	if !l.Real && (l.SVG != "" || l.HTML != "") {
 		picture, err := e.draw(l.Setting)
 		if err != nil {
 			return report{}, c, err

@@ -142,8 +142,8 @@ func invented(off, on []float64) *lab {
 		Experiments: []Experiment{{Name: "leases"}},
 		Metrics:     []Metric{Throughput},
 		Runs:        len(off), RunsForVerdict: 3, Batch: 4, Workers: 1,
-		Measure: OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
-			return Figures{Throughput: either(v.On, on, off)[v.Seed-1]}, nil
+		Measure: OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Run, error) {
+			return Run{Figures: Figures{Throughput: either(v.On, on, off)[v.Seed-1]}}, nil
 		}),
 	}
 	return l
@@ -163,9 +163,9 @@ func TestVerdictNeedsAClearChangeInAllPairs(t *testing.T) {
 		{"two pairs prove nothing", []float64{1, 1}, []float64{9, 9}, tooFew},
 	} {
 		l := invented(c.off, c.on)
-		differences, err := l.compare(t.Context(), &l.mode.Experiments[0])
+		got, err := l.compare(t.Context(), &l.mode.Experiments[0])
 		require.NoError(t, err)
-		assert.Equal(t, c.want, differences[0].verdict, c.name)
+		assert.Equal(t, c.want, got.measured[0].verdict, c.name)
 	}
 }
 
@@ -178,9 +178,9 @@ func TestSummaryReportsTheMedian(t *testing.T) {
 func TestPairsAlternateTheirOrder(t *testing.T) {
 	l := invented(make([]float64, 3), nil)
 	var order []bool
-	l.mode.Measure = OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
+	l.mode.Measure = OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Run, error) {
 		order = append(order, v.On)
-		return Figures{Throughput: 1}, nil
+		return Run{Figures: Figures{Throughput: 1}}, nil
 	})
 	require.NoError(t, l.serve(t.Context(), io.Discard))
 	assert.Equal(t, []bool{false, true, true, false, false, true}, order)
@@ -208,7 +208,14 @@ func TestWrongRequestGetsTheValidChoices(t *testing.T) {
 		{"ladder", request.Setting{With: []string{"leasing"}}, ", leases, "},
 		{"group-commit", request.Setting{Without: []string{"batching"}}, "toggles batching itself"},
 		{"pipelining", request.Setting{Without: []string{"check-quorum"}}, "--without leases"},
-		{"pre-vote", request.Setting{Clients: 4}, "--clients doesn't apply: use --network, --disk"},
+		{"hibernation", request.Setting{Clients: 4}, "--clients doesn't apply: use --network, --disk"},
+		{"pre-vote", request.Setting{Clients: 64}, "at most 16 clients with a fault"},
+		{"pre-vote", request.Setting{Rate: 1000}, "a rate of at most 500"},
+		{"pipelining", request.Setting{Rate: 200_000}, "a rate of at most 190476"},
+		{"pipelining", request.Setting{SlowFollower: 1, SlowFollowers: 3}, "3 stores have only 2 followers"},
+		{"pipelining", request.Setting{SlowFollower: 200 * time.Millisecond}, "add up to at most 200ms"},
+		{"batched-apply", request.Setting{Window: 4, Without: []string{"pipeline"}}, "either --window or --without"},
+		{"leases", request.Setting{Window: 4}, "add --writes"},
 		{"election-timeout", request.Setting{ValueBytes: 8}, "--value doesn't apply: use --network, --disk"},
 		{"async-commit", request.Setting{Clients: 1024}, "at most 64 clients"},
 		{"ladder", request.Setting{Clients: 1024, ValueBytes: 64 << 10}, "at most 64 clients"},
@@ -277,8 +284,8 @@ func TestMoreStoresAreShownBesideThree(t *testing.T) {
 		l.Names = strings.Fields(name)
 		l.Stores = 5
 		l.mode.Experiments[0].Workload = workload(sim.OpGet, 1, rack)
-		l.mode.Measure = OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Figures, error) {
-			return Figures{Throughput: 100 * float64(v.Stores)}, nil
+		l.mode.Measure = OneByOne(func(_ context.Context, _ *request.Request, v Variant) (Run, error) {
+			return Run{Figures: Figures{Throughput: 100 * float64(v.Stores)}}, nil
 		})
 		var out strings.Builder
 		require.NoError(t, l.serve(t.Context(), &out))
@@ -290,8 +297,8 @@ func TestSummaryWithWritesFitsOnOneScreen(t *testing.T) {
 	l := newLab(request.Request{Setting: request.Setting{Writes: 10}, Runs: 1})
 	var out strings.Builder
 	l.progress = &out
-	l.mode.Measure = OneByOne(func(context.Context, *request.Request, Variant) (Figures, error) {
-		return Figures{Throughput: 1}, nil
+	l.mode.Measure = OneByOne(func(context.Context, *request.Request, Variant) (Run, error) {
+		return Run{Figures: Figures{Throughput: 1}}, nil
 	})
 	require.NoError(t, l.serve(t.Context(), &out))
 	assert.Contains(t, out.String(), "Skipped because")

@@ -50,6 +50,9 @@ func (l *lab) summarize(ctx context.Context, w io.Writer) (all report, err error
 		}
 		all.append(one)
 		fmt.Fprintln(w, term.line(e.Name+either(e.Assumes != "", "*", ""), e, c.measured))
+		if note := overload(c.off, c.on); note != "" {
+			fmt.Fprintln(w, "  "+note)
+		}
 		if c.predicted != nil {
 			fmt.Fprintln(w, term.line("  simulated", e, c.predicted))
 		}

@@ -1,15 +1,23 @@
-// Sweeps: one comparison per parameter value, shown as a table and as curves.
+// Sweeps: one comparison per parameter value, shown as a table and as curves. A second sweep
+// repeats the first for each of its values.
 
 package study
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"tinykv/labs/study/chart"
 )
 
-// sweep measures an experiment at each point in the request's sweep. A sweep on real processes is
+// swept is the result of one sweep, with a sample per point on each side.
+type swept struct {
+	label   string // the second sweep's value, such as "disk 1ms"; empty if there is none
+	off, on []sample
+}
+
+// sweep measures an experiment at each point in the request's sweeps. A sweep on real processes is
 // preceded by the simulator's prediction.
 func (l *lab) sweep(ctx context.Context, e *Experiment) (all report, err error) {
 	if l.predicts(e) {
@@ -18,7 +26,7 @@ func (l *lab) sweep(ctx context.Context, e *Experiment) (all report, err error) 
 		}
 	}
 	var variants []Variant
-	for _, s := range l.Sweep.Settings(l.Setting) {
+	for _, s := range l.Settings() {
 		off, on := e.Variants(s)
 		variants = append(variants, off, on)
 	}
@@ -26,80 +34,154 @@ func (l *lab) sweep(ctx context.Context, e *Experiment) (all report, err error) 
 	if err != nil {
 		return report{}, err
 	}
+	family := make([]swept, max(1, len(l.Family.Points)))
+	for i := range len(samples) / 2 {
+		member := &family[i/len(l.Sweep.Points)]
+		member.off = append(member.off, samples[2*i])
+		member.on = append(member.on, samples[2*i+1])
+	}
+	for i, point := range l.Family.Points {
+		family[i].label = l.Family.Name + " " + point.Text
+	}
 
-	metrics := []Metric{Throughput, P50, e.thirdMetric(samples[0][0])}
-	t := table{Name: e.Name, Setting: l.setting(e), Heading: l.Sweep.Name}
+	shown, judged := e.sweepMetrics(&samples[0])
+	for _, member := range family {
+		all.tables = append(all.tables, l.sweepTable(e, member, shown, judged))
+	}
+	all.pictures = append(all.pictures, l.curves(e, family, shown, judged))
+	return all, nil
+}
+
+// sweepMetrics returns the three metrics that a sweep shows, and the one that gets a verdict. With
+// arrivals, both sides have the same throughput until one is overloaded, so latency is judged.
+func (e *Experiment) sweepMetrics(first *sample) (shown []Metric, judged Metric) {
+	if first.variant.Grace > 0 { // the workload has arrivals, loss or a fault
+		return []Metric{Throughput, P50, P99}, either(first.variant.Rate > 0, P99, Throughput)
+	}
+	third := P99
+	for _, m := range slices.Concat(e.Better, e.Worse) {
+		if m != Throughput && m != P50 && first.has(m) {
+			third = m
+			break
+		}
+	}
+	shown = []Metric{Throughput, P50, third}
+	if len(e.Better) > 0 && slices.Contains(shown, e.Better[0]) {
+		return shown, e.Better[0]
+	}
+	return shown, Throughput
+}
+
+// sweepTable returns a row per point. Its columns hold every metric, but only the shown ones fit on
+// a screen.
+func (l *lab) sweepTable(e *Experiment, s swept, shown []Metric, judged Metric) table {
+	others := Figures{}
+	for _, one := range slices.Concat(s.off, s.on) {
+		for _, run := range one.runs {
+			maps.Copy(others, run.Figures)
+		}
+	}
+	for _, m := range shown {
+		delete(others, m)
+	}
+	metrics := slices.Concat(shown, slices.Sorted(maps.Keys(others)))
+
+	t := table{
+		Name:    e.Name + either(s.label != "", ", ", "") + s.label,
+		Setting: l.setting(e),
+		Heading: l.Sweep.Name,
+		Hidden:  2 * len(others),
+		Judged:  string(judged) + " on",
+	}
 	for _, m := range metrics {
 		t.Columns = append(t.Columns, string(m)+" off", string(m)+" on")
 	}
-	judged := metrics[0] // the metric that gets a verdict
-	if len(e.Better) > 0 && slices.Contains(metrics, e.Better[0]) {
-		judged = e.Better[0]
-	}
-	t.Judged = string(judged) + " on"
-	var judgements []difference
 	for i, point := range l.Sweep.Points {
-		off, on := samples[2*i], samples[2*i+1]
+		off, on := s.off[i], s.on[i]
 		var values []float64
 		for _, m := range metrics {
 			values = append(values, off.median(m), on.median(m))
 		}
-		d := l.differ(judged, off, on)
-		judgements = append(judgements, d)
-		t.add(point.Text, d.sentence(), values...)
+		note := overload(off, on)
+		if note == "" {
+			note = l.differ(judged, off, on).sentence()
+		}
+		t.add(point.Text, note, values...)
 	}
-	all.append(report{tables: []table{t}, pictures: []*chart.Picture{l.curves(&t, metrics, judgements)}})
-	return all, nil
+	return t
 }
 
-// thirdMetric returns the metric a sweep shows besides throughput and latency: the first other
-// metric in the prediction that was measured.
-func (e *Experiment) thirdMetric(measured Figures) Metric {
-	for _, m := range slices.Concat(e.Better, e.Worse) {
-		if _, ok := measured[m]; ok && m != Throughput && m != P50 && m != P99 {
-			return m
+// sweepAxis returns the axis for the first sweep, and the position of each point on it.
+func (l *lab) sweepAxis() (axis chart.Axis, xs []float64) {
+	axis = chart.Axis{Name: l.Sweep.Name, Log: l.Sweep.Points[0].Value > 0}
+	for i, point := range l.Sweep.Points {
+		x := float64(either(axis.Log, point.Value, i)) // a logarithmic axis has no zero
+		xs = append(xs, x)
+		axis.Ticks = append(axis.Ticks, chart.Tick{Value: x, Label: point.Text})
+	}
+	return axis, xs
+}
+
+// curves plots each shown metric against the parameter, and then the gain at each point. If the
+// parameter is the load, it plots latency against throughput instead. Under a fixed load, that plot
+// would always be the same hyperbola.
+func (l *lab) curves(e *Experiment, family []swept, shown []Metric, judged Metric) *chart.Picture {
+	axis, xs := l.sweepAxis()
+	against := func(x, y Metric) chart.Plot { // an empty x is the parameter
+		plot := chart.Plot{X: either(x == "", axis, chart.Axis{Name: string(x)}), Y: chart.Axis{Name: string(y)}}
+		for i, member := range family {
+			for side, samples := range [][]sample{member.off, member.on} {
+				curve := chart.Curve{X: either(x == "", xs, medians(samples, x)), Y: medians(samples, y)}
+				if len(family) > 1 {
+					curve.Colour, curve.Dashed = i+1, side == 0
+				}
+				plot.Curves = append(plot.Curves, curve)
+			}
+		}
+		return plot
+	}
+
+	plots := []chart.Plot{against("", shown[0]), against("", shown[1]), against("", shown[2])}
+	legend := []string{"off", "on"}
+	switch l.Sweep.Name {
+	case "rate":
+		plots = []chart.Plot{against(Throughput, P50), against(Throughput, P99), plots[0], against("", Messages)}
+	case "clients":
+		plots = append(plots, against(Throughput, P50))
+	default:
+		plots = append(plots, l.gains(family, judged))
+		legend = append(legend, "gain")
+	}
+	caption := l.setting(e)
+	if len(family) > 1 {
+		caption += ". Dashed curves are off, and solid ones are on."
+		legend = []string{""} // grey has no curves
+		for _, member := range family {
+			legend = append(legend, member.label)
 		}
 	}
-	return P99
+	return chart.Plots(e.Name, caption, legend, plots...)
 }
 
-// curves plots a sweep's table: each metric against the parameter, then the gain at each point. A
-// sweep over clients ends with latency against throughput instead. It is the only sweep that varies
-// the load, and under a fixed load that plot is always the same hyperbola.
-func (l *lab) curves(t *table, metrics []Metric, judgements []difference) *chart.Picture {
-	axis := chart.Axis{Name: l.Sweep.Name, Log: true}
-	var xs []float64
-	for _, point := range l.Sweep.Points {
-		xs = append(xs, float64(point.Value))
-		axis.Ticks = append(axis.Ticks, chart.Tick{Value: float64(point.Value), Label: point.Text})
+func medians(samples []sample, m Metric) (values []float64) {
+	for _, s := range samples {
+		values = append(values, s.median(m))
 	}
-	var plots []chart.Plot
-	for i, m := range metrics {
-		curves := []chart.Curve{{X: xs, Y: t.column(2 * i)}, {X: xs, Y: t.column(2*i + 1)}}
-		plots = append(plots, chart.Plot{X: axis, Y: chart.Axis{Name: string(m)}, Curves: curves})
-	}
-	if l.Sweep.Name != "clients" {
-		return chart.Plots(t.Name, t.Setting, []string{"off", "on", "gain"}, append(plots, gains(axis, judgements))...)
-	}
-	throughput, latency := plots[0], plots[1]
-	both := chart.Plot{X: throughput.Y, Y: latency.Y}
-	for side := range 2 {
-		both.Curves = append(both.Curves, chart.Curve{X: throughput.Curves[side].Y, Y: latency.Curves[side].Y})
-	}
-	return chart.Plots(t.Name, t.Setting, []string{"off", "on"}, append(plots, both)...)
+	return values
 }
 
-// gains plots the factor by which the optimization improves the judged metric, as the third series.
-func gains(axis chart.Axis, judgements []difference) chart.Plot {
-	var curve chart.Curve
-	for i, d := range judgements {
-		if !isMissing(d.gain()) { // a figure that falls to zero has no factor
-			curve.X = append(curve.X, axis.Ticks[i].Value)
-			curve.Y = append(curve.Y, d.gain())
+// gains plots the factor by which the optimization improves the judged metric.
+func (l *lab) gains(family []swept, judged Metric) chart.Plot {
+	axis, xs := l.sweepAxis()
+	none := chart.Curve{X: []float64{xs[0], xs[len(xs)-1]}, Y: []float64{1, 1}}
+	name := "gain in " + difference{metric: judged}.name() + ", factor"
+	plot := chart.Plot{X: axis, Y: chart.Axis{Name: name}, Curves: []chart.Curve{none}}
+	for i, member := range family {
+		curve := chart.Curve{X: xs, Colour: either(len(family) > 1, i+1, 2)}
+		for point := range xs {
+			curve.Y = append(curve.Y, l.differ(judged, member.off[point], member.on[point]).gain())
 		}
+		plot.Curves = append(plot.Curves, curve)
 	}
-	// The first series marks a factor of 1, which means no gain.
-	none := chart.Curve{X: []float64{axis.Ticks[0].Value, axis.Ticks[len(axis.Ticks)-1].Value}, Y: []float64{1, 1}}
-	name := "gain in " + judgements[0].name() + ", factor"
-	return chart.Plot{X: axis, Y: chart.Axis{Name: name}, Curves: []chart.Curve{none, {}, curve}}
+	return plot
 }

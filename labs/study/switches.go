@@ -66,7 +66,7 @@ func storeOptions(w *sim.Workload) tuning.Options {
 	o.HibernateTicks = w.HibernateTicks
 	o.FrameBytes = either(w.OneMessagePerFrame, 1, 0)
 	o.FullBatchBytes = w.Limits.FullBatchBytes
-	o.OneEventPerTurn = w.OneEventPerTurn
+	o.MaxTurnEvents = w.MaxTurnEvents
 	o.NoBriefLockWaits = !w.BriefLockWaits
 	o.AsyncApply = w.AsyncApply
 	o.AsyncLogWrites = w.AsyncLogWrites
@@ -79,7 +79,7 @@ func setStoreOptions(w *sim.Workload, o tuning.Options) {
 	w.HibernateTicks = o.HibernateTicks
 	w.OneMessagePerFrame = o.FrameBytes == 1
 	w.Limits.FullBatchBytes = o.FullBatchBytes
-	w.OneEventPerTurn = o.OneEventPerTurn
+	w.MaxTurnEvents = o.MaxTurnEvents
 	w.BriefLockWaits = !o.NoBriefLockWaits
 	w.AsyncApply = o.AsyncApply
 	w.AsyncLogWrites = o.AsyncLogWrites
@@ -147,6 +147,13 @@ func ServeFlags(w *sim.Workload) (flags []string) {
 	add("--without=", tuning.Defaults, false)
 	if w.Raft.ReadMode == raft.ReadQuorum {
 		flags = append(flags, "--reads=index")
+	}
+	// A limit of 1 has already become a switch.
+	if w.Raft.MaxInflightMessages > 1 {
+		flags = append(flags, fmt.Sprint("--raft-max-inflight-msgs=", w.Raft.MaxInflightMessages))
+	}
+	if w.MaxTurnEvents > 1 {
+		flags = append(flags, fmt.Sprint("--max-turn-events=", w.MaxTurnEvents))
 	}
 	return flags
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"tinykv/internal/load"
 	"tinykv/kv/node/tuning"
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/sim"
@@ -46,7 +47,7 @@ func workload(op sim.Operation, clients int, roundTrip time.Duration, changes ..
 	w := sim.Workload{
 		Costs:      costs,
 		Operation:  op,
-		Clients:    clients,
+		Pattern:    load.Pattern{Clients: clients},
 		Regions:    1,
 		ValueBytes: 256,
 		FrameBytes: transport.FrameBytes,
@@ -87,83 +88,78 @@ func adjust(w sim.Workload, s request.Setting) sim.Workload {
 	turn(&w, true, s.With...)
 	turn(&w, false, s.Without...)
 
-	// Without random pauses and sync times, clients and stores would run in lockstep, and
-	// microsecond differences would determine the result.
-	w.Think = cmp.Or(w.Think, w.RoundTrip)
-	w.Jitter = w.Sync / 2
-	w.HotKeys = 2 * w.Clients // keeps contention the same for any number of clients
-	if w.Duration == 0 {
-		w.Operations = max(minOperations, operationsPerClient*w.Clients)
+	w.LossPerMille = s.LossPerMille
+	if s.SlowFollower > 0 { // store 1 leads, so the slow stores are the last ones
+		w.SlowLinks = map[uint64]time.Duration{}
+		for i := range uint64(cmp.Or(s.SlowFollowers, 1)) {
+			w.SlowLinks[lastStore(&w)-i] = s.SlowFollower
+		}
 	}
+	w.Jitter = w.Sync / 2     // otherwise the stores would run in lockstep
+	w.HotKeys = 2 * w.Clients // keeps contention the same for any number of clients
+	setLoad(&w, s)
 	return w
 }
 
-// The length of a run, and the limits that keep it within a few seconds and a gigabyte.
-const (
-	minOperations       = 48
-	operationsPerClient = 12
-	maxTransactors      = 64
-	maxBytesInFlight    = 4 << 20
-)
+func lastStore(w *sim.Workload) uint64 { return uint64(cmp.Or(w.Stores, usualReplicas)) }
 
-// maxBacklog is about one election timeout. Without batching, a leader's messages queue behind one
-// sync per client. If they wait longer than this, the leader steps down, as does every later
-// leader. Real syncs finish late, so the limit for real stores leaves a margin below the shortest
-// election timeout.
-const (
-	maxBacklog     = 1300 * time.Millisecond
-	maxRealBacklog = 800 * time.Millisecond
-)
+// setLimits applies the user's window and batch size, unless their optimization is off. It must
+// follow all switches, because turning an optimization on removes its limit.
+func setLimits(w *sim.Workload, s request.Setting) {
+	w.Raft.MaxInflightMessages = cmp.Or(w.Raft.MaxInflightMessages, s.Window)
+	w.MaxTurnEvents = cmp.Or(w.MaxTurnEvents, s.Batch)
+	if w.Rate > 0 {
+		w.Clients = clientsInFlight(w)
+	}
+}
 
 // checkWorkload returns an error if the user's setting produced a workload that can't run.
 func checkWorkload(w *sim.Workload, isReal bool) error {
-	backlog := either(isReal, maxRealBacklog, maxBacklog)
-	transacts := w.Operation == sim.OpTransaction || w.Operation == sim.OpUpdate
-	syncs := w.Operation != sim.OpGet || w.LogReads || w.WritePercent > 0
 	switch {
 	case w.Raft.DisableCheckQuorum && w.Raft.ReadMode == raft.ReadLease:
 		return errors.New("leases need check-quorum: use both, or --without leases")
 	case w.Replicas == 0 && w.Stores > maxReplicas:
 		return fmt.Errorf("each store has a replica of every region here: use at most %d stores, or NAME=scale-out",
 			maxReplicas)
+	case w.SlowLinks[1] > 0:
+		return fmt.Errorf("%d stores have only %d followers: use fewer --slow-followers, or more --stores",
+			lastStore(w), lastStore(w)-1)
+	case longestPath(w) > request.MaxNetwork:
+		return fmt.Errorf("--network and --slow-follower must add up to at most %v", request.MaxNetwork)
 	case w.Keys != sim.OwnKeys: // scale-out chooses its own clients and values
 		return nil
-	case transacts && w.Clients > maxTransactors:
-		return fmt.Errorf("use at most %d clients for transactions", maxTransactors)
-	case w.OneEventPerTurn && syncs && time.Duration(w.Clients)*w.Sync > backlog:
-		return fmt.Errorf("without batching, queueing would exceed the election timeout and no leader would last: "+
-			"use at most %d clients with a %v disk", backlog/w.Sync, w.Sync)
-	case w.Clients*w.ValueBytes > maxBytesInFlight:
-		return fmt.Errorf("use at most %d clients for values of %d bytes", maxBytesInFlight/w.ValueBytes, w.ValueBytes)
 	}
-	return nil
+	return checkLoad(w, isReal)
 }
 
-// describe returns a workload's setting, omitting the swept parameter.
-func describe(w *sim.Workload, r *request.Request) string {
+// describe returns the setting of a workload that was adjusted to s, except for the omitted
+// parameters.
+func describe(w *sim.Workload, s request.Setting, isReal bool, omitted ...string) string {
 	var parts []string
-	add := func(name string, value any) {
-		if name != r.Sweep.Name {
+	add := func(name string, value any, applies bool) {
+		if applies && !slices.Contains(omitted, name) {
 			parts = append(parts, fmt.Sprint(name, " ", value))
 		}
 	}
-	add("clients", w.Clients)
-	if w.WritePercent > 0 {
-		add("writes", fmt.Sprint(w.WritePercent, "%"))
-	}
-	add("value", w.ValueBytes)
-	if w.Stores > 0 {
-		add("stores", w.Stores)
-	}
-	// Real processes have a delay only if the user injects one.
-	injected := either(r.Real, " injected", "")
-	if w.RoundTrip > 0 {
-		add("network", w.RoundTrip.String()+injected)
-	}
-	if w.Sync > 0 {
-		add("disk", w.Sync.String()+injected)
-	}
-	return strings.Join(parts, ", ") + describeSwitches(r.Setting)
+	injected := either(isReal, " injected", "") // real processes have only the user's delays
+	add("clients", w.Clients, w.Rate == 0)
+	add("rate", fmt.Sprint(w.Rate, "/s"), w.Rate > 0)
+	add("writes", fmt.Sprint(w.WritePercent, "%"), w.WritePercent > 0)
+	add("value", w.ValueBytes, true)
+	add("stores", w.Stores, w.Stores > 0)
+	add("network", w.RoundTrip.String()+injected, w.RoundTrip > 0)
+	add("disk", w.Sync.String()+injected, w.Sync > 0)
+	add("window", s.Window, s.Window > 0)
+	add("batch", s.Batch, s.Batch > 0)
+	add("loss", fmt.Sprint(float64(s.LossPerMille)/10, "%"), s.Lossy)
+	add("slow-follower", s.SlowFollower, s.SlowFollower > 0)
+	add("slow-followers", s.SlowFollowers, s.SlowFollowers > 0)
+	return strings.Join(parts, ", ") + describeSwitches(s)
+}
+
+// describe returns the setting that all points of the sweeps share.
+func (l *lab) describe(w *sim.Workload) string {
+	return describe(w, l.Setting, l.Real, l.Sweep.Name, l.Family.Name)
 }
 
 // describeSwitches returns the suffix of a description, such as "; without leases".

@@ -41,6 +41,7 @@ const (
 var clusterFlags = []string{
 	"labels", "reads", "with", "without", "tick", "log-entries", "faults", "region-max-size", "region-max-keys",
 	"region-split-size", "region-split-qps", "grpc-compression-type", "network-delay", "sync-delay",
+	"raft-max-inflight-msgs", "max-turn-events",
 }
 
 // readModes are the values of --reads.
@@ -147,6 +148,9 @@ Any flag can be set by name in a TOML file: --config FILE. The command line take
 	flags.StringSliceVar(&f.With, "with", nil, "optimizations to turn on: "+tuning.Extras.String())
 	flags.StringSliceVar(&f.Without, "without", nil,
 		"optimizations to turn off, for measurements: "+tuning.Defaults.String())
+	flags.IntVar(&f.MaxInflightMessages, "raft-max-inflight-msgs", 0, "appends in flight to a follower (256)")
+	flags.IntVar(&f.MaxTurnEvents, "max-turn-events", 0,
+		"requests and messages in one batch, for measurements; 0 means no limit")
 	flags.StringVar(&f.Compression, "grpc-compression-type", "none",
 		"compression for messages and snapshots sent to other stores: none, gzip")
 	flags.BoolVar(&f.Faults, "faults", false,

@@ -17,7 +17,7 @@ type Options struct {
 	HibernateTicks    int  // 0 means regions never hibernate
 	FrameBytes        int  // 0 means the default; 1 gives each message its own frame
 	FullBatchBytes    int  // 0 means the default; 1 gives each entry its own engine write
-	OneEventPerTurn   bool // the loop takes a turn after each request and each message
+	MaxTurnEvents     int  // 0 means no limit; with 1, the loop takes a turn after each request and each message
 	LogInEngine       bool // a second engine holds the raft log
 	ValuesInTables    bool // the engine stores large values next to their keys
 	NoBriefLockWaits  bool // a request that encounters a lock returns immediately
@@ -31,7 +31,7 @@ type Switches map[string]func(o *Options, on bool)
 
 // Defaults are on unless listed in --without.
 var Defaults = Switches{
-	"batching":             func(o *Options, on bool) { o.OneEventPerTurn = !on },
+	"batching":             func(o *Options, on bool) { o.MaxTurnEvents = valueIf(!on, 1) },
 	"coalesced-appends":    func(o *Options, on bool) { o.Raft.EagerAppend = !on },
 	"pipelining":           func(o *Options, on bool) { o.Raft.MaxInflightMessages = valueIf(!on, 1) },
 	"parallel-append":      func(o *Options, on bool) { o.Raft.SequentialAppend = !on },

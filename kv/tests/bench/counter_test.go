@@ -20,6 +20,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"tinykv/internal/load"
 	"tinykv/kv/client"
 )
 
@@ -125,7 +126,11 @@ func sortedConcat[T cmp.Ordered](lists [][]T) []T {
 // must be sorted.
 func reportAttempts(b *testing.B, times []time.Duration, elapsed time.Duration, attempts int64) pace {
 	commits := float64(len(times))
-	p := pace{rate: commits / elapsed.Seconds(), p99: percentile(times, 99), aborted: 1 - commits/float64(attempts)}
+	p := pace{
+		rate:    commits / elapsed.Seconds(),
+		p99:     load.Percentile(times, 99),
+		aborted: 1 - commits/float64(attempts),
+	}
 	b.ReportMetric(p.rate, "ops/s")
 	b.ReportMetric(micros(p.p99), "p99-µs")
 	b.ReportMetric(100*p.aborted, "aborted-%")

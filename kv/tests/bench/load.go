@@ -1,15 +1,15 @@
-// The load generator: closed-loop clients, each with one request in flight.
+// The benchmarks' load: closed-loop clients, each with one request in flight.
 
 package bench
 
 import (
+	"context"
 	"fmt"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"tinykv/internal/load"
 )
 
 // operation performs one request for client c; n numbers the operations across all clients, from 0.
@@ -28,53 +28,21 @@ type pace struct {
 // returns the throughput and latency percentiles. The first error stops the benchmark.
 func run(b *testing.B, clients int, do operation) pace {
 	b.Helper()
-	var next atomic.Int64
-	times := make([][]time.Duration, clients) // the latencies of each client's operations
-	errs := make([]error, clients)
-	var done sync.WaitGroup
-
+	pattern := load.Pattern{Clients: clients, Operations: b.N}
 	b.ResetTimer()
-	start := time.Now()
-	for c := range clients {
-		done.Go(func() {
-			for {
-				n := int(next.Add(1)) - 1
-				if n >= b.N {
-					return
-				}
-				begin := time.Now()
-				if errs[c] = do(c, n); errs[c] != nil {
-					return
-				}
-				times[c] = append(times[c], time.Since(begin))
-			}
-		})
-	}
-	done.Wait()
-	elapsed := time.Since(start)
+	result, err := pattern.Run(b.Context(), 0, func(_ context.Context, c, n int) error { return do(c, n) })
 	b.StopTimer()
-
-	for c, err := range errs {
-		if err != nil {
-			b.Fatalf("client %d: %v", c, err)
-		}
+	if err != nil {
+		b.Fatal(err)
 	}
-	all := slices.Concat(times...)
-	slices.Sort(all)
-	p := pace{rate: float64(len(all)) / elapsed.Seconds(), p50: percentile(all, 50), p99: percentile(all, 99)}
+
+	latencies := load.Latencies(result.Samples)
+	p := pace{rate: result.Throughput, p50: load.Percentile(latencies, 50), p99: load.Percentile(latencies, 99)}
 	b.ReportMetric(p.rate, "ops/s")
 	b.ReportMetric(micros(p.p50), "p50-µs")
 	b.ReportMetric(micros(p.p99), "p99-µs")
 	b.ReportMetric(0, "ns/op") // 0 hides this column, which is only the inverse of ops/s
 	return p
-}
-
-// percentile returns the p-th percentile of sorted times.
-func percentile(sorted []time.Duration, p int) time.Duration {
-	if len(sorted) == 0 {
-		return 0
-	}
-	return sorted[(len(sorted)-1)*p/100]
 }
 
 func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }

@@ -58,6 +58,8 @@ optimization.`,
 		Example: `  make study NAME=ladder FLAGS='--html ladder.html'
   make study NAME=ladder FLAGS='` + realDelays + `'
   make study NAME=pipelining FLAGS='--network 200us --disk 100us'
+  make study NAME=batched-proposals FLAGS='--sweep rate=500,2000,64000'
+  make study NAME=pre-vote FLAGS='--svg timeline.svg --requests requests.csv'
   make study NAME=leases FLAGS='--without batching --sweep clients=1,16,256'
   make study NAME=scale-out FLAGS='--stores 48'
   make study NAME=geo FLAGS='--replicas a1,a1,a2,b1,b1'`,
@@ -93,7 +95,8 @@ optimization.`,
 	for _, p := range request.Parameters {
 		flags.Func(p.Name, p.Usage, func(text string) error { return p.Set(&r.Setting, text) })
 	}
-	flags.Func("sweep", "plot curves over one of these six flags: `name=values`, such as clients=1,4,16", r.Sweep.Set)
+	flags.Func("sweep", "plot curves over one of the flags above: `name=values`, such as clients=1,4,16; "+
+		"a second sweep gives a family of curves", r.AddSweep)
 	flags.StringSliceVar(&r.With, "with", nil, "turn these `optimizations` on in all runs")
 	flags.StringSliceVar(&r.Without, "without", nil, "turn these `optimizations` off in all runs")
 	flags.StringSliceVar(&r.Replicas, "replicas", nil,
@@ -104,6 +107,7 @@ optimization.`,
 	flags.BoolVar(&r.CSV, "csv", false, "print CSV")
 	flags.StringVar(&r.SVG, "svg", "", "also write the charts to this `file`")
 	flags.StringVar(&r.HTML, "html", "", "also write a page with the charts and tables to this `file`")
+	flags.StringVar(&r.Requests, "requests", "", "also write a CSV row for each request to this `file`")
 	command.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if !errors.As(err, new(*pflag.NotExistError)) {
 			return err

@@ -1,5 +1,6 @@
 // Package chart draws the pictures for package study as SVG: curves ([Plots]), bars ([Ladder],
-// [Bars]), dots ([Gains]), and side-by-side sequence diagrams ([Sequences]).
+// [Bars]), dots ([Gains]), latencies ([Timeline], [Distribution]), and side-by-side sequence
+// diagrams ([Sequences]). The latencies also have a text form for terminals.
 //
 // # Invariants
 //

@@ -72,10 +72,18 @@ func newPicture(title, caption string) *Picture {
 	return p
 }
 
-// legend adds a line naming the series, starting at x.
-func (p *Picture) legend(x int, names ...string) {
+// legend adds lines naming the series, starting at left. It skips a series without a name.
+func (p *Picture) legend(left int, names ...string) {
 	p.height += lineHeight + 4
+	x := left
 	for i, name := range names {
+		if name == "" {
+			continue
+		}
+		if x+textWidth(name) > width {
+			x = left
+			p.height += lineHeight
+		}
 		p.rect(x, p.height-9, 10, 10, colour(i))
 		p.text(x+13, p.height, "", name)
 		x += 18 + textWidth(name)
@@ -111,6 +119,8 @@ func Number(x float64) string {
 		return fmt.Sprintf("%.0f", x)
 	case x >= 9.995:
 		return fmt.Sprintf("%.1f", x)
+	case x >= 0.0005 && x < 0.005:
+		return fmt.Sprintf("%.3f", x)
 	}
 	return fmt.Sprintf("%.2f", x)
 }

@@ -3,6 +3,7 @@
 package chart
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -14,8 +15,28 @@ type Plot struct {
 	Curves []Curve
 }
 
-// Curve holds the coordinates of a curve's points.
-type Curve struct{ X, Y []float64 }
+// Curve holds the coordinates of a curve's points. A point with a NaN or infinite coordinate is
+// left out.
+type Curve struct {
+	X, Y []float64
+
+	// Colour is the curve's position in the legend; 0 means its position in the plot. Curves in the
+	// first colour are always dashed, so that two series differ even without colour.
+	Colour int
+	Dashed bool
+}
+
+// finite returns the curve without the points that can't be drawn.
+func (c Curve) finite() Curve {
+	kept := Curve{Colour: c.Colour, Dashed: c.Dashed}
+	for i := range c.X {
+		if sum := c.X[i] + c.Y[i]; !math.IsNaN(sum) && !math.IsInf(sum, 0) {
+			kept.X = append(kept.X, c.X[i])
+			kept.Y = append(kept.Y, c.Y[i])
+		}
+	}
+	return kept
+}
 
 // Axis runs from its first tick to its last. An axis without ticks is fitted to the curves.
 type Axis struct {
@@ -36,10 +57,10 @@ const (
 	logRatio   = 30  // an axis whose values differ by more than this factor is logarithmic
 )
 
-// Plots draws plots in rows of two.
+// Plots draws plots in rows of two, or a single plot at full width.
 func Plots(title, caption string, series []string, plots ...Plot) *Picture {
-	const each = width / 2
 	const labelsLeft, labelsRight = 44, 22
+	each := width / min(2, len(plots))
 	p := newPicture(title, caption)
 	p.legend(margin, series...)
 	for row := range slices.Chunk(plots, 2) {
@@ -54,15 +75,42 @@ func Plots(title, caption string, series []string, plots ...Plot) *Picture {
 
 func (p *Picture) plot(plot Plot, left, top, w int) {
 	var xs, ys []float64
+	var curves []Curve
 	for _, c := range plot.Curves {
+		c = c.finite()
+		curves = append(curves, c)
 		xs = append(xs, c.X...)
 		ys = append(ys, c.Y...)
 	}
 	plot.X.fit(xs)
 	plot.Y.fit(ys)
+	x, y := p.axes(&plot, left, top, w)
+
+	for series, c := range curves {
+		if len(c.X) == 0 {
+			continue // the series is not in this plot
+		}
+		series = cmp.Or(c.Colour, series)
+		var points []int
+		for i := range c.X {
+			points = append(points, x(c.X[i]), y(c.Y[i]))
+			if len(c.X) <= maxDots {
+				p.add(`<circle cx="%d" cy="%d" r="3" class="%s"/>`, x(c.X[i]), y(c.Y[i]), colour(series))
+			}
+		}
+		class := "thick " + colour(series)
+		if series == 0 || c.Dashed {
+			class += " dashed"
+		}
+		p.line(class, points...)
+	}
+}
+
+// axes draws a plot's fitted axes and returns the functions that convert values to pixels.
+func (p *Picture) axes(plot *Plot, left, top, w int) (x, y func(float64) int) {
 	bottom := top + plotHeight
-	x := func(v float64) int { return left + plot.X.pixel(v, w) }
-	y := func(v float64) int { return bottom - plot.Y.pixel(v, plotHeight) }
+	x = func(v float64) int { return left + plot.X.pixel(v, w) }
+	y = func(v float64) int { return bottom - plot.Y.pixel(v, plotHeight) }
 
 	p.text(left, top-10, "bold", plot.Y.Name)
 	for _, t := range plot.Y.Ticks {
@@ -78,24 +126,7 @@ func (p *Picture) plot(plot Plot, left, top, w int) {
 			free = x(t.Value) + half + 2
 		}
 	}
-
-	for series, c := range plot.Curves {
-		if len(c.X) == 0 {
-			continue // the series is not in this plot
-		}
-		var points []int
-		for i := range c.X {
-			points = append(points, x(c.X[i]), y(c.Y[i]))
-			if len(c.X) <= maxDots {
-				p.add(`<circle cx="%d" cy="%d" r="3" class="%s"/>`, x(c.X[i]), y(c.Y[i]), colour(series))
-			}
-		}
-		class := "thick " + colour(series)
-		if series == 0 {
-			class += " dashed" // two series must differ even without colour
-		}
-		p.line(class, points...)
-	}
+	return x, y
 }
 
 // pixel returns the position of v on an axis of the given length.
@@ -114,6 +145,9 @@ func (a *Axis) fit(values []float64) {
 	if a.Ticks != nil {
 		return
 	}
+	if len(values) == 0 {
+		values = []float64{0}
+	}
 	low, high := slices.Min(values), slices.Max(values)
 	if high == 0 {
 		high = 1
@@ -128,7 +162,7 @@ func (a *Axis) fit(values []float64) {
 	for {
 		a.Ticks = append(a.Ticks, Tick{Value: value, Label: tickLabel(value)})
 		switch {
-		case value >= high:
+		case value >= high && len(a.Ticks) > 1:
 			return
 		case a.Log:
 			value *= 10

@@ -25,7 +25,7 @@ import (
 
 const (
 	// A measurement lasts at least minLength, and at least this many injected round trips and
-	// syncs. It is preceded by a warm-up one fifth as long.
+	// syncs.
 	minLength    = time.Second
 	delaysInARun = 50
 
@@ -34,7 +34,7 @@ const (
 )
 
 // measureClusters starts a cluster for each variant, then measures them one at a time.
-func measureClusters(ctx context.Context, server, dir string, variants []study.Variant) ([]study.Figures, error) {
+func measureClusters(ctx context.Context, server, dir string, variants []study.Variant) ([]study.Run, error) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	clusters := make([]cluster, len(variants))
@@ -55,22 +55,22 @@ func measureClusters(ctx context.Context, server, dir string, variants []study.V
 		return nil, fmt.Errorf("start a cluster: %w", err)
 	}
 
-	var all []study.Figures
+	var all []study.Run
 	for i := range clusters {
 		c := &clusters[i]
 		length := max(minLength, c.Duration, delaysInARun*(c.RoundTrip+c.Sync))
-		figures, err := c.measure(ctx, length/5, length)
+		run, err := c.measure(ctx, length)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, figures)
+		all = append(all, run)
 	}
 	return all, nil
 }
 
 // cluster consists of three stores, a scheduler, and their clients.
 type cluster struct {
-	load
+	clients
 	processes *play.Cluster
 }
 
@@ -148,20 +148,20 @@ func (c *cluster) close() {
 
 // prepare splits the regions, assigns their leaders to stores round-robin, and writes the keys that
 // clients read. It returns once the stores have settled.
-func (l *load) prepare(ctx context.Context, stores []uint64) error {
-	if err := l.split(ctx); err != nil {
+func (c *clients) prepare(ctx context.Context, stores []uint64) error {
+	if err := c.split(ctx); err != nil {
 		return err
 	}
 	var regions errgroup.Group
-	for i := range l.Regions {
+	for i := range c.Regions {
 		regions.Go(func() error {
 			// Both steps may fail while a new region is changing leaders, and both are safe to
 			// retry.
 			return launcher.Poll(ctx, func() error {
-				if err := l.placeLeader(ctx, key(i, 0), stores[i%len(stores)]); err != nil {
+				if err := c.placeLeader(ctx, key(i, 0), stores[i%len(stores)]); err != nil {
 					return fmt.Errorf("place a leader: %w", err)
 				}
-				return l.client.Raw().Put(ctx, key(i, 0), l.value())
+				return c.client.Raw().Put(ctx, key(i, 0), c.value())
 			})
 		})
 	}
@@ -169,7 +169,7 @@ func (l *load) prepare(ctx context.Context, stores []uint64) error {
 		return err
 	}
 	rest := settleTime
-	if l.isIdle() && l.HibernateTicks > 0 {
+	if c.isIdle() && c.HibernateTicks > 0 {
 		rest = idleTime
 	}
 	select {
@@ -180,8 +180,8 @@ func (l *load) prepare(ctx context.Context, stores []uint64) error {
 }
 
 // placeLeader makes store the leader of the region containing key.
-func (l *load) placeLeader(ctx context.Context, key []byte, store uint64) error {
-	info, found, err := l.client.Scheduler().Region(ctx, key)
+func (c *clients) placeLeader(ctx context.Context, key []byte, store uint64) error {
+	info, found, err := c.client.Scheduler().Region(ctx, key)
 	switch {
 	case err != nil:
 		return err
@@ -190,19 +190,19 @@ func (l *load) placeLeader(ctx context.Context, key []byte, store uint64) error 
 	case info.Leader.StoreID == store:
 		return nil
 	}
-	return admin.Regions{Scheduler: l.client.Scheduler()}.TransferLeader(ctx, info.Region.ID, store)
+	return admin.Regions{Scheduler: c.client.Scheduler()}.TransferLeader(ctx, info.Region.ID, store)
 }
 
 // split divides the first region into the workload's regions.
-func (l *load) split(ctx context.Context) error {
+func (c *clients) split(ctx context.Context) error {
 	var boundaries [][]byte
-	for i := 1; i < l.Regions; i++ {
+	for i := 1; i < c.Regions; i++ {
 		boundaries = append(boundaries, memcomparable.Encode(fmt.Appendf(nil, "%02d", i)))
 	}
 	// Retry until the scheduler reports that all splits are done.
 	isSplit := len(boundaries) == 0
 	for !isSplit {
-		_, percent, err := l.client.Scheduler().SplitRegions(ctx, boundaries)
+		_, percent, err := c.client.Scheduler().SplitRegions(ctx, boundaries)
 		if err != nil {
 			return fmt.Errorf("split the regions: %w", err)
 		}

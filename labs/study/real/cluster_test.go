@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/internal/sys/virtualtime"
+	"tinykv/internal/load"
 	"tinykv/kv/client"
 	"tinykv/kv/node"
 	"tinykv/kv/sim"
@@ -23,36 +23,6 @@ func TestSidesOfAnExperimentWithoutASimulationDiffer(t *testing.T) {
 		off, on := e.Variants(request.Setting{})
 		assert.Equal(t, append(storeFlags(&on), "--without="+e.Name), storeFlags(&off))
 	}
-}
-
-// An operation takes nearly as long as the run, and each client's first operation is even slower.
-func TestShortRunMeasuresTheSteadyThroughput(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		l := &load{Workload: &sim.Workload{Clients: 4}}
-		began := time.Now()
-		got, _, err := l.run(t.Context(), time.Millisecond, time.Second, func(_ context.Context, client int) error {
-			if time.Since(began) == 0 {
-				time.Sleep(time.Duration(client) * time.Second)
-			}
-			time.Sleep(800 * time.Millisecond)
-			return nil
-		})
-		require.NoError(t, err)
-		assert.InDelta(t, 4/0.8, got[study.Throughput], 0.001)
-	})
-}
-
-func TestPauseLowersTheThroughputAndNotTheLatency(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		l := &load{Workload: &sim.Workload{Clients: 1, Think: 20 * time.Millisecond}}
-		got, _, err := l.run(t.Context(), 0, 10*time.Second, func(context.Context, int) error {
-			time.Sleep(10 * time.Millisecond)
-			return nil
-		})
-		require.NoError(t, err)
-		assert.InEpsilon(t, 50, got[study.Throughput], 0.05)
-		assert.Equal(t, 10.0, got[study.P99])
-	})
 }
 
 // One in-process store stands in for the cluster, so the test doesn't need a server binary.
@@ -80,16 +50,24 @@ func TestLoadReadsTheCountersOfAStore(t *testing.T) {
 	require.NoError(t, err)
 	defer c.Close()
 
-	l := &load{Workload: &sim.Workload{Regions: 2, Clients: 1, ValueBytes: 8, HotKeys: 1}, client: c}
+	l := &clients{Workload: &sim.Workload{Regions: 2, ValueBytes: 8, HotKeys: 1}, client: c}
+	l.Pattern = load.Pattern{Clients: 1}
 	require.NoError(t, l.prepare(ctx, []uint64{store.StoreID()}))
 	for _, op := range []sim.Operation{sim.OpGet, sim.OpPut, sim.OpTransaction, sim.OpUpdate} {
 		l.Operation = op
-		got, err := l.measure(ctx, 0, 0) // even with zero duration, the client completes one operation
+		run, err := l.measure(ctx, 0) // even with zero duration, the client completes one operation
 		require.NoError(t, err)
+		got := run.Figures
 		assert.Positive(t, got[study.Throughput])
 		assert.Positive(t, got[study.Requests])
 		if l.Operation != sim.OpGet {
 			assert.Positive(t, got[study.Syncs])
 		}
 	}
+
+	l.Operation = sim.OpPut
+	l.Pattern = load.Pattern{Clients: 4, Rate: 1000, Operations: 20, Grace: time.Minute}
+	run, err := l.measure(ctx, 0)
+	require.NoError(t, err)
+	assert.Equal(t, 20, load.Answered(run.Samples))
 }

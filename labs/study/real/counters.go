@@ -24,8 +24,8 @@ const (
 const settleTime = 250 * time.Millisecond
 
 // counters returns each store's counters, keyed by store id.
-func (l *load) counters(ctx context.Context) (map[uint64]study.Figures, error) {
-	stores, err := l.client.Scheduler().Stores(ctx)
+func (c *clients) counters(ctx context.Context) (map[uint64]study.Figures, error) {
+	stores, err := c.client.Scheduler().Stores(ctx)
 	if err != nil {
 		return nil, err
 	}

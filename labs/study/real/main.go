@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 
+	"tinykv/internal/load"
 	"tinykv/kv/sim"
 	"tinykv/labs/study"
 	"tinykv/labs/study/request"
@@ -43,7 +44,7 @@ func realMode() study.Mode {
 // time.
 var segmentedLog = study.Experiment{
 	Name: "segmented-log", What: "puts to 16 regions",
-	Workload: sim.Workload{Operation: sim.OpPut, Clients: 64, Regions: 16, ValueBytes: 256},
+	Workload: sim.Workload{Operation: sim.OpPut, Pattern: load.Pattern{Clients: 64}, Regions: 16, ValueBytes: 256},
 	Off:      switchedByMeasure,
 }
 
@@ -52,7 +53,8 @@ var segmentedLog = study.Experiment{
 var requestBatching = study.Experiment{
 	Name: "request-batching", What: "gets",
 	Workload: sim.Workload{
-		Operation: sim.OpGet, Clients: 100, Regions: 1, ValueBytes: 256, Raft: raft.Config{ReadMode: raft.ReadLease},
+		Operation: sim.OpGet, Pattern: load.Pattern{Clients: 100}, Regions: 1, ValueBytes: 256,
+		Raft: raft.Config{ReadMode: raft.ReadLease},
 	},
 	Off: switchedByMeasure,
 }
@@ -61,7 +63,7 @@ var requestBatching = study.Experiment{
 func switchedByMeasure(*sim.Workload) {}
 
 // measure runs each variant once, in an empty directory. All variants belong to one experiment.
-func measure(ctx context.Context, r *request.Request, variants []study.Variant) (_ []study.Figures, err error) {
+func measure(ctx context.Context, r *request.Request, variants []study.Variant) (_ []study.Run, err error) {
 	dir, err := os.MkdirTemp("", "tinykv-study")
 	if err != nil {
 		return nil, err
@@ -70,9 +72,9 @@ func measure(ctx context.Context, r *request.Request, variants []study.Variant) 
 	if variants[0].Experiment != separation.Name {
 		return measureClusters(ctx, r.Server, dir, variants)
 	}
-	one := func(ctx context.Context, _ *request.Request, v study.Variant) (study.Figures, error) {
+	one := func(ctx context.Context, _ *request.Request, v study.Variant) (study.Run, error) {
 		figures, err := measureEngine(ctx, dir, v.On)
-		return figures, errors.Join(err, os.RemoveAll(dir))
+		return study.Run{Figures: figures}, errors.Join(err, os.RemoveAll(dir))
 	}
 	return study.OneByOne(one)(ctx, r, variants)
 }

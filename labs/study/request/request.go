@@ -18,6 +18,7 @@ type Request struct {
 	Names []string // the experiments to run; empty means all
 	Setting
 	Sweep    Sweep
+	Family   Sweep    // a second sweep, which repeats the first for each of its points
 	Replicas []string // for geo: the data centre of each replica
 	Runs     int      // runs per workload; 0 means the default
 
@@ -31,6 +32,7 @@ type Request struct {
 	JSON, CSV bool   // instead of tables
 	SVG       string // a file for the pictures
 	HTML      string // a file for the pictures and the tables
+	Requests  string // a file for a row per request
 	Prints    string // a file for the measured code's output
 }
 
@@ -47,46 +49,52 @@ func (r *Request) SetRuns(text string) (err error) {
 	return err
 }
 
-// Flags returns the names of the flags that change what is measured. For a sweep these are "sweep"
+// Flags returns the names of the flags that depend on the study. For a sweep these are "sweep"
 // and the name of its parameter.
 func (r *Request) Flags() (names []string) {
 	add := func(name string, given bool) {
-		if given || r.Sweep.Name == name {
+		if given || r.Sweep.Name == name || r.Family.Name == name {
 			names = append(names, name)
 		}
 	}
 	add("sweep", r.Sweep.Name != "")
-	add("network", r.Network != 0)
-	add("disk", r.Disk != 0)
-	add("clients", r.Clients != 0)
-	add("value", r.ValueBytes != 0)
-	add("writes", r.Writes != 0)
-	add("stores", r.Stores != 0)
+	for _, p := range Parameters {
+		add(p.Name, p.isSet(&r.Setting))
+	}
 	add("with", len(r.With) > 0)
 	add("without", len(r.Without) > 0)
 	add("replicas", len(r.Replicas) > 0)
 	add("runs", r.Runs != 0)
+	add("requests", r.Requests != "")
 	return names
 }
 
 // Check returns an error if flags conflict or name a file that can't be created.
 func (r *Request) Check() error {
 	flags := r.Flags()
-	fixed := &Request{Setting: r.Setting}
+	has := func(flag string) bool { return slices.Contains(flags, flag) }
+	for _, name := range (&Request{Setting: r.Setting}).Flags() {
+		if name == r.Sweep.Name || name == r.Family.Name {
+			return fmt.Errorf("use either --%s or a sweep of %[1]s", name)
+		}
+	}
+	files := slices.DeleteFunc([]string{r.SVG, r.HTML, r.Requests}, func(file string) bool { return file == "" })
+	slices.Sort(files)
 	switch {
-	case slices.Contains(fixed.Flags(), r.Sweep.Name):
-		return fmt.Errorf("use either --%s or a sweep of %[1]s", r.Sweep.Name)
-	case r.Real && slices.Contains(flags, "stores"):
+	case has("rate") && has("clients"):
+		return errors.New("use either --rate (an open loop) or --clients (a closed loop)")
+	case has("slow-followers") && !has("slow-follower"):
+		return errors.New("--slow-followers needs a delay, such as --slow-follower 50ms")
+	case r.Real && has("stores"):
 		return errors.New("a real region has three replicas: use either --real or another number of stores")
-	case r.Real && r.SVG != "" && r.Sweep.Name == "" && !r.HasLadder():
-		return errors.New("with --real, only the ladder and sweeps have a picture: add --sweep clients=1,16,64, or " +
-			"omit --svg")
+	case r.Real && (has("loss") || has("slow-follower")):
+		return errors.New("only the simulator can lose messages or slow down a follower: omit --real")
 	case r.JSON && r.CSV:
 		return errors.New("use either --json or --csv")
-	case r.SVG != "" && r.SVG == r.HTML:
-		return errors.New("--svg and --html need two different files")
+	case len(slices.Compact(slices.Clone(files))) < len(files):
+		return errors.New("--svg, --html and --requests need different files")
 	}
-	return errors.Join(r.checkInjected(), checkOutput(r.SVG), checkOutput(r.HTML))
+	return errors.Join(r.checkInjected(), checkOutput(r.SVG), checkOutput(r.HTML), checkOutput(r.Requests))
 }
 
 // checkInjected returns an error if real processes can't reproduce a requested delay.
@@ -96,7 +104,7 @@ func (r *Request) checkInjected() error {
 	}
 	const tooShort = "--%s %v: a real timer fires up to a millisecond late, which would distort this delay: with " +
 		"--real, use at least %v, or omit --%[1]s"
-	for _, s := range r.Sweep.Settings(r.Setting) {
+	for _, s := range r.Settings() {
 		switch {
 		case s.Network != 0 && s.Network < 2*minTimer: // each direction has its own timer
 			return fmt.Errorf(tooShort, "network", s.Network, 2*minTimer)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"tinykv/internal/load"
 	"tinykv/kv/sim"
 	"tinykv/raft"
 )
@@ -15,13 +16,11 @@ import (
 // round trip so that the clients don't all call at the same instant.
 func Workload(op sim.Operation, clients int, roundTrip time.Duration) sim.Workload {
 	return sim.Workload{
-		Costs:      sim.Costs{RoundTrip: roundTrip, Sync: time.Millisecond},
-		Operation:  op,
-		Regions:    1,
-		Clients:    clients,
-		Operations: 10 * clients,
-		Think:      roundTrip,
-		Raft:       raft.Config{HeartbeatTicks: 2},
+		Costs:     sim.Costs{RoundTrip: roundTrip, Sync: time.Millisecond},
+		Operation: op,
+		Regions:   1,
+		Pattern:   load.Pattern{Clients: clients, Operations: 10 * clients, Think: roundTrip},
+		Raft:      raft.Config{HeartbeatTicks: 2},
 
 		// Messages arrive one at a time, so only the student's code can batch them.
 		OneMessagePerFrame: true,
@@ -45,6 +44,5 @@ func Measure(t testing.TB, w sim.Workload) Result {
 
 // Millis returns a latency percentile in milliseconds; 50 is the median.
 func (r Result) Millis(percentile int) float64 {
-	rank := (len(r.Latencies) - 1) * percentile / 100 // the latencies are sorted
-	return float64(r.Latencies[rank]) / float64(time.Millisecond)
+	return float64(load.Percentile(r.Latencies, percentile)) / float64(time.Millisecond)
 }

@@ -5,6 +5,7 @@ package sim
 import (
 	"time"
 
+	"tinykv/internal/load"
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/raft"
@@ -14,6 +15,10 @@ import (
 // so on, round-robin.
 type Workload struct {
 	Costs
+
+	// Pattern says when the clients send requests. The stores run for at least its Duration. A
+	// closed loop that gets no response for Grace ends; without a Grace, it fails after 10 s.
+	load.Pattern
 
 	Seed    uint64 // default 1
 	Stores  int    // default 3
@@ -34,20 +39,12 @@ type Workload struct {
 	ValueBytes int             // at least 8; 0 means puts write 8 to 95 bytes
 	HotKeys    int             // for OpUpdate: the number of keys per region
 	Commit     percolator.Mode // how transactions commit
-	Clients    int             // each waits for a response before starting its next operation
-	Think      time.Duration   // a client waits a random time up to this long before each operation
 
-	// The clients stop after this many Operations or, if that is 0, after Duration. The stores run
-	// for at least Duration.
-	Operations int
-	Duration   time.Duration
-
-	// Starts replaces Think and Operations if it is not nil. It holds the time at which each client
-	// starts its only operation.
+	// Starts, if not nil, lists the times at which requests are due, instead of a Rate.
 	Starts []time.Duration
 
-	// Faults are ordered by time, counted from the start of the measurement. Among the network
-	// faults, only VerbCut and VerbHeal have any effect.
+	// Faults are ordered by time, counted from the start of the measurement. They may start, crash
+	// or stop a store, transfer leadership, cut, delay or heal links, and set the loss rate.
 	Faults []Decision
 
 	Raft               raft.Config
@@ -56,7 +53,7 @@ type Workload struct {
 	AsyncApply         bool // see store.Config
 	AsyncLogWrites     bool // see store.Config
 	BriefLockWaits     bool // a read or prewrite that encounters a lock waits in the store
-	OneEventPerTurn    bool // the loop takes a turn after each request and each message
+	MaxTurnEvents      int  // how many requests and messages one turn of the loop takes; 0 means all
 	OneMessagePerFrame bool // otherwise the messages in one Send to the same store share a frame
 
 	// LogReads turns each get into a log entry. A store has no such get, so the smallest put, which
@@ -71,7 +68,7 @@ type Workload struct {
 	FollowerReads bool
 
 	FrameBytes func([]replica.Message) int // returns a frame's size; nil if bytes are not counted
-	Record     bool                        // fill in Measurement.Spans and Measurement.Breakdown
+	Record     bool                        // fill in Measurement.Spans and Measurement.Traces
 }
 
 // Clients represents the clients where a store id is expected.
@@ -86,6 +83,9 @@ type Costs struct {
 	// RoundTrips, if not nil, returns the round-trip time between two stores, or between Clients
 	// and a store. RoundTrip must then be the longest of these.
 	RoundTrips func(a, b uint64) time.Duration
+
+	SlowLinks    map[uint64]time.Duration // per store: the additional time for each round trip to it
+	LossPerMille int                      // how many of 1000 frames are lost, once the clients have started
 
 	// A sync blocks the loop, or the background job that issues it, and uses no CPU.
 	Sync      time.Duration  // a synced write to the raft log
@@ -114,6 +114,19 @@ const (
 	OpTransaction // begins, writes new keys (see Distribution), and commits
 	OpUpdate      // reads and writes hot keys instead, retrying until it commits
 )
+
+// OperationName returns what the n-th request (counting from 0) does: "put", "get" or
+// "transaction". In a mixed workload the puts are spread evenly, so even a short run gets its exact
+// share.
+func (w *Workload) OperationName(n int) string {
+	switch {
+	case w.Operation == OpTransaction || w.Operation == OpUpdate:
+		return "transaction"
+	case w.Operation == OpPut || n*w.WritePercent%100 < w.WritePercent:
+		return "put"
+	}
+	return "get"
+}
 
 // Distribution specifies how clients choose their keys. Except with OwnKeys, each operation picks
 // its own key, and a transaction picks two, which may be in any region.
@@ -145,11 +158,18 @@ type Measurement struct {
 	LeaderGets    int // the gets served by a leader
 	LoopGets      int // the LeaderGets that waited for the loop
 
+	Samples      []load.Sample   // all requests, ordered by number
 	Latencies    []time.Duration // the latencies of successful operations, in ascending order
-	Gets, Puts   []time.Duration // with WritePercent: the same, split by kind
 	Elapsed      time.Duration   // from the start of the measurement to the last response
 	LongestStall time.Duration   // the longest period in which no operation succeeded
+	Elections    []Election
 
-	Spans     []Span    // what happened; spans of the same kind on the same store are in order
-	Breakdown Breakdown // for puts and gets in one region, without faults
+	Spans  []Span  // what happened; spans of the same kind on the same store are in order
+	Traces []Trace // one per sample; zero for a transaction or a request without an answer
+}
+
+// Election is the moment at which a store becomes a region's leader.
+type Election struct {
+	At    time.Duration
+	Store uint64
 }
