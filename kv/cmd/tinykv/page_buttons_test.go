@@ -8,18 +8,19 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 const transferButton = `[data-end="commit"]`
 
-// openAccounts opens the page's transactions and waits until it can transfer.
+// openAccounts opens the page's transactions and waits until it shows their records.
 func (p pageTab) openAccounts() {
 	p.t.Helper()
 	p.Show()
 	click(p.Browser, "#transactions summary")
-	p.Await(fmt.Sprintf(`document.querySelector(%q).ariaDisabled === "false"`, transferButton))
+	p.Await(`accounts.every((account) => account.shown)`)
 }
 
 // awaitCommits waits until the tab has finished n transfers, and returns how many have committed.
@@ -51,8 +52,62 @@ func TestPageLosesNoTransfer(t *testing.T) {
 	assert.Equal(t, fmt.Sprint(100+10*committed), one.enter("get m"))
 }
 
+// transferBetween types two keys and clicks Transfer 10 before the page can look at them.
+func (p pageTab) transferBetween(from, to string) {
+	p.t.Helper()
+	const script = `accounts[0].input.value = %q, accounts[1].input.value = %q, document.querySelector(%q).click()`
+	p.Await(fmt.Sprintf(script+", true", from, to, transferButton))
+}
+
+func TestPageBankGivesEachClickAnOutcome(t *testing.T) {
+	p := newTab(t, "3")
+	p.openAccounts()
+	const lastLine = `$("log").lastChild.textContent`
+	t.Run("the buttons are in view", func(t *testing.T) {
+		assert.Equal(t, "true", p.in(t).text(`String($("advice").getBoundingClientRect().bottom <= innerHeight)`))
+	})
+	t.Run("one key twice", func(t *testing.T) {
+		p := p.in(t)
+		p.transferBetween("a", "a")
+		p.Await(lastLine + `.endsWith("Choose two different keys.")`)
+		assert.Equal(t, "(no versions)", p.enter("mvcc a"))
+	})
+	t.Run("a value that isn't a number", func(t *testing.T) {
+		p := p.in(t)
+		p.enter("begin", "put word x", "commit")
+		p.transferBetween("a", "word")
+		p.Await(`$("log").textContent.includes("numeric values") && ` + lastLine + `.endsWith("rollbackOK")`)
+		assert.Equal(t, "(no versions)", p.enter("mvcc a"))
+	})
+	t.Run("a live client's lock", func(t *testing.T) {
+		p := p.in(t)
+		p.enter("begin", "lock a")
+		p.Await(`$("advice").textContent.includes("while its client lives")`)
+		p.transferBetween("a", "m")
+		p.Await(lastEntry + `.textContent.includes("commit") && ` + lastEntry + `.querySelector(".error")`)
+		p.enter("rollback")
+	})
+	t.Run("no majority", func(t *testing.T) {
+		p := p.in(t)
+		p.enter("kill 1", "kill 2")
+		p.Await(`$("advice").textContent.includes("can't be read") && !$("problems").hidden`)
+		p.Await(`$("problems").offsetTop >= document.querySelector("main").getBoundingClientRect().bottom - 1`)
+		p.Screenshot("bank-without-majority")
+	})
+}
+
 func TestPageExplainsKilledStores(t *testing.T) {
 	p := newTab(t, "3")
+	t.Run("Enter twice on Kill", func(t *testing.T) {
+		p := p.in(t)
+		p.Await(`document.querySelector('[data-key="k"]').focus(), true`)
+		p.Press(kb.Enter)
+		p.Await(`state.stores[0].state === "killed"`)
+		p.Press(kb.Enter)
+		assert.Equal(t, "kill 1", p.text(lastEntry+`.children[1].textContent`))
+		p.enter("restart 1")
+		p.Await(`state.stores[0].state === "alive"`)
+	})
 	t.Run("double click on Kill", func(t *testing.T) {
 		p := p.in(t)
 		p.DoubleClick(`[data-key="k"]`, `state.stores[0].state === "killed"`)
@@ -63,6 +118,7 @@ func TestPageExplainsKilledStores(t *testing.T) {
 		reply := p.enter("kill 2", "get a")
 		assert.Contains(t, reply, "run restart 1, and restart 2")
 		assert.NotRegexp(t, "rpc|transport", reply)
+		p.Await(`select(1, 3), document.querySelector('[data-key="l"]').ariaDisabled === "true"`)
 		p.Screenshot("no-majority")
 	})
 }
@@ -87,9 +143,13 @@ func TestPageShowsAnEntrysCommand(t *testing.T) {
 
 func TestPageForgetsARemovedStore(t *testing.T) {
 	p := newTab(t, "3")
+	assert.Contains(t, p.enter("remove-store 1"), "drain it first")
 	p.enter("add-store", "drain 1")
 	p.Await(`state.regions[0].peers.every((peer) => peer.store !== 1)`)
-	require.Equal(t, "OK", p.enter("remove-store 1"))
+	p.Await(`select(1, 1), document.querySelector('[data-key="m"]').ariaDisabled === "true"`)
+	p.Await(`document.querySelector('[data-key="x"]')?.ariaDisabled === "false"`)
+	p.Click(`[data-key="x"]`)
+	require.Equal(t, "OK", p.reply())
 	p.Await(`!state.stores.some((s) => s.id === 1 && s.state === "alive")`)
 	require.Equal(t, "2", p.text(`String(state.stores[0].id)`))
 	p.Await(`$("summary").textContent === "3 stores, 1 region, all healthy"`)

@@ -139,6 +139,16 @@ func TestPageGivesEachTabASession(t *testing.T) {
 		assert.Equal(t, "1", two.enter("get b"))
 		two.enter("rollback")
 	})
+	t.Run("ctrl-C in a lock wait", func(t *testing.T) {
+		one, two := one.in(t), two.in(t)
+		one.enter("begin", "lock f")
+		two.enter("begin")
+		two.start("lock f")
+		two.Await(`promptSession.interrupt(), ` + lastEntry + `.children.length > 2`)
+		assert.Equal(t, "stopped; the open transaction was rolled back: nothing was written", two.reply())
+		two.enter("rollback")
+		one.enter("rollback")
+	})
 	t.Run("reload in a transaction", func(t *testing.T) {
 		one, two := one.in(t), two.in(t)
 		one.enter("put c 1", "begin", "lock c")
@@ -244,6 +254,12 @@ func TestPageShowsTextWhole(t *testing.T) {
 				p.Screenshot(fmt.Sprint(strings.Fields(line)[0], "-", width))
 			}
 		}
+	})
+	t.Run("the log follows events after a long reply", func(t *testing.T) {
+		p := p.in(t)
+		p.enter("help all")
+		p.Await(`log("event", "news"), true`)
+		p.Await(`$("log").scrollHeight - $("log").scrollTop < $("log").clientHeight + 5`)
 	})
 	t.Run("keyboard scrolls the log", func(t *testing.T) {
 		p := p.in(t)

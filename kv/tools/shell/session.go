@@ -84,7 +84,7 @@ func (s *Shell) RejectLine(reason error) {
 // returns that error, or ErrQuit if the session must end. ctx must be derived from session, and
 // cancelling it stops only the command.
 func (s *Shell) RunTyped(session, ctx context.Context, line string) error {
-	start := time.Now()
+	start, wasOpen := time.Now(), s.txn != nil
 	err := s.RunLine(ctx, line)
 	if err != nil && s.txn == nil && s.commandName(line) == "begin" { // it may be mistyped
 		s.fail()
@@ -95,6 +95,8 @@ func (s *Shell) RunTyped(session, ctx context.Context, line string) error {
 		return ErrQuit
 	case stopped && errors.Is(err, client.ErrUndetermined):
 		fmt.Fprintln(s.opts.Err, "stopped, but the outcome is undetermined: the write may still take effect")
+	case stopped && wasOpen && s.txn == nil:
+		fmt.Fprintln(s.opts.Err, "stopped;", rolledBack)
 	case stopped:
 		// An order to the scheduler or an SQL statement can also outlive the command.
 		fmt.Fprintln(s.opts.Err, "stopped waiting; the cluster may still finish what it started")

@@ -88,6 +88,13 @@ func TestLineAboveTheLimitIsNamed(t *testing.T) {
 	assert.Contains(t, replyTo(t, strings.Repeat("k", shell.MaxLineBytes)).Notice, "longer than 64 MiB")
 }
 
+func TestOutputIsCutBetweenCharacters(t *testing.T) {
+	var output limitedBuffer
+	_, err := output.Write([]byte(strings.Repeat("键", maxOutputBytes)))
+	require.Error(t, err)
+	assert.Equal(t, strings.Repeat("键", maxOutputBytes/len("键")), output.take())
+}
+
 func TestRequestsThatOtherWebsitesCauseAreRefused(t *testing.T) {
 	url := (&testCluster{}).serve(t)
 	for name, header := range map[string]http.Header{

@@ -4,11 +4,18 @@
 const logLimit = 200; // entries
 const commandLimit = 1000; // characters of a command that the log repeats
 
-// append adds to the log. The log follows its end, unless the user has scrolled up to read.
+let scrolledTo = 0; // where the page itself has last put the log
+
+function scrollLog(top) {
+  $("log").scrollTop = top;
+  scrolledTo = $("log").scrollTop;
+}
+
+// append adds to the log. The log follows its end, unless the user has scrolled away to read.
 function append(parent, ...children) {
   const { scrollTop, clientHeight, scrollHeight } = $("log");
   parent.append(...children);
-  if (scrollTop + clientHeight >= scrollHeight - 5) $("log").scrollTop = $("log").scrollHeight;
+  if (scrollTop === scrolledTo || scrollTop + clientHeight >= scrollHeight - 5) scrollLog($("log").scrollHeight);
 }
 
 function log(className, text) {
@@ -32,12 +39,12 @@ function logColumns() {
 // runIn runs a line in a session, logs both the line and its reply, and returns the reply.
 async function runIn(session, line) {
   const entry = log("command waiting", line);
-  $("log").scrollTop = $("log").scrollHeight;
+  scrollLog($("log").scrollHeight);
   const reply = await session.send(line, logColumns());
   entry.classList.remove("waiting");
   if (reply.output) entry.append(make("pre", "", reply.output.replace(/\n$/, "")));
   if (reply.notice) entry.append(make("div", reply.failed ? "error" : "notice", reply.notice.replace(/\n$/, "")));
-  $("log").scrollTop = entry.offsetTop; // a long reply is read from its beginning
+  scrollLog(entry.offsetTop); // a long reply is read from its beginning
   return reply;
 }
 

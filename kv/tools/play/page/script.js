@@ -256,16 +256,24 @@ $("writing").onchange = async () => {
 
 // ---- Commands ----
 
+// whyNotLead returns why a store can't take over a region's leadership, if it can't.
+function whyNotLead(r, s) {
+  const peer = r.peers.find((p) => p.store === s.id);
+  return !works(s) ? "unreachable" : !peer ? "lacks a replica" : peer.learner ? "is a learner" : !r.leader && "no leader";
+}
+
 // storeCommands and regionCommands return the actions for the selected store and region. Each has a
 // key, a name, a shell line and, if it is unavailable, the reason.
 function storeCommands(s) {
   const alone = state.stores.length === 1 && "no other store";
+  const leadAll = { key: "l", name: "Lead all", line: `leader ${s.id}`, why: alone || state.regions.map((r) => whyNotLead(r, s)).find(Boolean) };
+  const remove = { key: "x", name: "Remove", line: `remove-store ${s.id}`, why: drainState(s) === "draining" && "has replicas" };
   return [
     runs(s) ? { key: "k", name: "Kill", line: `kill ${s.id}` } : { key: "r", name: "Restart", line: `restart ${s.id}` },
     s.state === "paused" ? { key: "p", name: "Resume", line: `resume ${s.id}` }
       : { key: "p", name: "Pause", line: `pause ${s.id}`, why: !runs(s) && "not running" },
     s.cut ? { key: "h", name: "Heal", line: `heal ${s.id}` } : { key: "c", name: "Partition", line: `partition ${s.id}`, why: alone },
-    { key: "l", name: "Lead all", line: `leader ${s.id}`, why: alone || !works(s) && "unreachable" },
+    s.drain ? remove : leadAll,
     s.drain ? { key: "u", name: "Undrain", line: `undrain ${s.id}` } : { key: "d", name: "Drain", line: `drain ${s.id}`, why: alone },
     { key: "a", name: "Add a store", line: "add-store", why: alone && "a standalone store" },
   ];
@@ -280,11 +288,12 @@ function regionCommands(r, s) {
   const worth = (p) => (works(state.stores.find((o) => o.id === p.store)) ? 1 : 0) + (p.store === r.leader ? 1 : 0);
   const from = r.peers.toSorted((a, b) => worth(a) - worth(b))[0]?.store;
   return [
-    { key: "s", name: "Split", line: `split ${r.split}`, why: state.stores.length === 1 ? "a standalone store" : !r.split && "no key inside" },
-    { key: "g", name: "Merge", line: `merge ${right?.id} ${left.id}`, why: !right && "no other region" },
-    { key: "t", name: "Lead here", line: `transfer ${r.id} ${s.id}`,
-      why: r.leader === s.id ? "is leader" : !has ? "has no replica" : !works(s) && "unreachable" },
-    { key: "m", name: "Move here", line: `move ${r.id} ${from} ${s.id}`, why: has ? "has replica" : !works(s) && "unreachable" },
+    { key: "s", name: "Split", line: `split ${r.split}`,
+      why: state.stores.length === 1 ? "a standalone store" : !r.leader ? "no leader" : !r.split && "no key inside" },
+    { key: "g", name: "Merge", line: `merge ${right?.id} ${left.id}`, why: !right ? "no other region" : !(left.leader && right.leader) && "no leader" },
+    { key: "t", name: "Lead here", line: `transfer ${r.id} ${s.id}`, why: r.leader === s.id ? "is leader" : whyNotLead(r, s) },
+    { key: "m", name: "Move here", line: `move ${r.id} ${from} ${s.id}`,
+      why: has ? "has replica" : !works(s) ? "unreachable" : s.drain ? drainState(s) : !r.leader && "no leader" },
   ];
 }
 
@@ -310,6 +319,7 @@ function drawCommands() {
       return button;
     }, (button, c) => {
       const [name, key, line] = button.children;
+      if (name.textContent !== c.name) button.blur(); // a second Enter was meant for Kill too
       setText(name, c.name);
       setText(key, c.key);
       const why = disconnected ? "no connection" : c.why;

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"tinykv/kv/tools/shell"
 )
@@ -122,9 +123,9 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// take returns the text and empties the buffer.
+// take returns the text, without a character that the limit has split, and empties the buffer.
 func (b *limitedBuffer) take() string {
-	text := string(b.text)
+	text := strings.ToValidUTF8(string(b.text), "")
 	b.text = nil
 	return text
 }

@@ -4,9 +4,9 @@
 const accounts = [...document.querySelectorAll(".account")]
   .map((row) => ({ input: row.firstChild, records: row.lastChild, session: new Session() }));
 const keyOf = (account) => JSON.stringify(account.input.value).replace(/^"(\w+)"$/, "$1");
-const transfers = [...document.querySelectorAll("[data-end]")];
 const recordsPause = 300; // ms between two looks
 const maxRecords = 20;
+const sameKeys = "Choose two different keys.", notNumeric = "A transfer needs two keys with numeric values.";
 
 // balanceOf returns the number in a value as the shell prints it, or null. A new account has 100.
 const balanceOf = (value) => value === "(not found)" ? 100n : /^-?\d+$/.test(value) ? BigInt(value) : null;
@@ -16,12 +16,15 @@ const balanceOf = (value) => value === "(not found)" ? 100n : /^-?\d+$/.test(val
 async function drawAccount(account) {
   const { output, notice, failed } = await account.session.send(`mvcc ${keyOf(account)}`);
   const error = failed ? notice : "";
-  if (account.shown === output + error) return;
+  // A live client's commit also takes locks, but they are gone by the next look.
+  account.lasting = account.shown === output + error;
+  if (account.lasting) return;
   account.shown = output + error;
+  account.error = error;
   const records = [...output.matchAll(/^. (\S+) +(.*?) +by transaction ([\d:.+]+)(?:, (primary .*))?$/gm)];
-  account.locked = records[0]?.[1] === "locked";
+  account.primary = records[0]?.[4]; // set only for a lock
   const newest = records.find(([, time, value]) => time !== "locked" && /^(put|delete)/.test(value));
-  account.numeric = !failed && (!newest?.[2].startsWith("put") || balanceOf(newest[2].slice(4)) !== null);
+  account.numeric = !newest?.[2].startsWith("put") || balanceOf(newest[2].slice(4)) !== null;
   account.records.replaceChildren(...records.slice(0, maxRecords).map(([, time, value, start, primary]) =>
     primary ? make("div", "record lock", `lock: ${value}\nstart ${start}\n${primary}`)
       : value === "rollback" ? make("div", "record rollback", `rollback\nstart ${start}`)
@@ -29,35 +32,36 @@ async function drawAccount(account) {
   if (records.length === 0) account.records.textContent = error || "no versions yet; a new account starts with 100";
 }
 
-async function drawAccounts() {
-  if (!disconnected) await Promise.all(accounts.map(drawAccount));
-  const obstacle = disconnected ? "The cluster is not responding." : accounts.every((a) => a.locked)
-    ? "The primary is still locked. For three seconds, readers bypass the locks, since the client may be alive. After that, the next reader rolls them back."
-    : accounts.some((a) => a.locked) ? "A key is still locked. No server will clean up the lock: the next reader checks the primary and finishes the work."
-    : keyOf(accounts[0]) === keyOf(accounts[1]) ? "Choose two different keys."
-    : accounts.some((a) => !a.numeric) ? "A transfer needs two keys with numeric values." : "";
-  setText($("advice"), obstacle);
-  for (const button of transfers) button.ariaDisabled = Boolean(obstacle);
+// advice explains what the last look found. It may be out of date, so no button relies on it.
+function advice() {
+  const locked = accounts.filter((a) => a.primary && a.lasting);
+  const isPrimary = (account) => account.primary === `primary ${keyOf(account)}`;
+  if (disconnected) return "The cluster is not responding.";
+  if (accounts.some((a) => a.error)) return "The records can't be read: see the error above.";
+  if (locked.some(isPrimary)) return "The primary is locked, and stays so while its client lives. If that has died, the next transaction that it blocks rolls it back, after three seconds.";
+  if (locked.length > 0) return "A key is locked. No server cleans up a lock: the next reader asks the primary, and finishes the work if the transaction has ended.";
+  if (keyOf(accounts[0]) === keyOf(accounts[1])) return sameKeys;
+  return accounts.every((a) => a.numeric) ? "" : notNumeric;
 }
 
-// transfer reads the balances inside its transaction. If another one changes them, the commit fails
-// with a conflict instead of losing that update.
-async function transfer(session, keys, end) {
+// transfer checks and reads everything inside its transaction. If another one changes the balances,
+// the commit fails with a conflict instead of losing that update. It reads the second key after it
+// has written the first, so that even two spellings of one key would keep the total.
+async function transfer(session, [from, to], end) {
+  if (from === to) return log("error", sameKeys);
   if (!await runAll(session, ["begin"])) return;
-  const puts = [];
-  for (const [i, key] of keys.entries()) {
+  for (const [key, amount] of [[from, -10n], [to, 10n]]) {
     const { output, failed } = await runIn(session, `get ${key}`);
-    const balance = failed ? null : balanceOf(output.trimEnd());
-    if (balance === null) return runAll(session, ["rollback"]);
-    puts.push(`put ${key} ${balance + (i ? 10n : -10n)}`);
+    const balance = balanceOf(output.trimEnd());
+    if (!failed && balance === null) log("error", notNumeric);
+    if (balance === null || !await runAll(session, [`put ${key} ${balance + amount}`])) return runAll(session, ["rollback"]);
   }
-  return runAll(session, [...puts, end]);
+  return runAll(session, [end]);
 }
 
 let lastTransfer = Promise.resolve(); // a tab's transfers take turns, so that their lines don't mix in the log
-for (const button of transfers) {
+for (const button of document.querySelectorAll("[data-end]")) {
   button.onclick = () => {
-    if (button.ariaDisabled !== "false") return;
     const keys = accounts.map(keyOf);
     lastTransfer = lastTransfer.then(() => inNewSession((session) => transfer(session, keys, button.dataset.end)));
   };
@@ -69,7 +73,10 @@ $("reader").onclick = () => run("begin", ...accounts.toReversed().map((a) => `ge
 
 (async () => {
   for (;;) {
-    if ($("transactions").open) await drawAccounts();
+    if ($("transactions").open) {
+      if (!disconnected) await Promise.all(accounts.map(drawAccount));
+      setText($("advice"), advice());
+    }
     await new Promise((wake) => setTimeout(wake, recordsPause));
   }
 })();
