@@ -18,6 +18,7 @@ class Board {
     this.figure = figure;
     this.name = figure.dataset.name;
     this.start = figure.dataset.start;
+    this.translation = JSON.parse(figure.dataset.translation) ?? {};
     const actions = {
       "[data-move]": (button) => this.make(button.dataset.move),
       ".tools .back": () => this.made > 0 && this.show(this.moves, this.made - 1),
@@ -49,12 +50,16 @@ class Board {
     return [...this.figure.querySelectorAll(selector)];
   }
 
+  label(english) {
+    return this.translation[english] ?? english;
+  }
+
   // load prepares the correct program and the buggy one.
   async load() {
     if (activeBoard !== this) activeBoard?.stop();
     activeBoard = this;
     if (this.script) return;
-    tell(this.figure, "Loading the real code, a few megabytes…");
+    tell(this.figure, this.label("Loading the real code, a few megabytes…"));
     const module = await loadModule();
     const scene = module.scenes[this.name];
     if (!scene) throw new Error("the module is older than this page and doesn't include the scene");
@@ -95,7 +100,7 @@ class Board {
   async show(moves, made, start = this.start) {
     await this.load();
     const program = start.endsWith("w") ? this.wrong : this.correct;
-    const scene = { Script: this.script, Start: start };
+    const scene = { Script: this.script, Start: start, Translation: this.translation };
     const request = { ...scene, Moves: moves.slice(0, made) };
     let response = await program.ask(request);
     if (response.Crash && made > 0) response = await program.ask({ ...request, Crash: response.Crash });
@@ -168,7 +173,7 @@ class Board {
   updateButtons() {
     const solving = this.moves === this.solution;
     this.part(".tools .next").ariaDisabled = this.made === this.moves.length;
-    this.part(".tools .next").textContent = solving ? "Next move" : "Redo";
+    this.part(".tools .next").textContent = this.label(solving ? "Next move" : "Redo");
     for (const button of this.parts("[data-move]")) button.classList.toggle("upcoming", solving && button.dataset.move === this.moves[this.made]);
     this.part(".more")?.setAttribute("aria-pressed", this.figure.classList.contains("all-moves"));
     const { next, nextText } = this.figure.dataset;
@@ -184,7 +189,7 @@ class Board {
   async share(button) {
     try {
       await navigator.clipboard.writeText(new URL(this.address, location.href).href);
-      button.textContent = "Copied";
+      button.textContent = this.label("Copied");
     } catch {
       history.replaceState(null, "", this.address);
       tell(this.figure, "The browser blocked clipboard access. Copy this page's address instead: it contains your run.");

@@ -57,7 +57,8 @@ func (f Figure) challengeHTML() string {
 	var c canvas
 	c.add(`<figure class="scene challenge" tabindex="-1" aria-label="%v" id="%v" `, f.Title, f.Name)
 	c.add(`data-name="%v" data-start="%v" `, f.Name, f.Challenge.Start())
-	c.add(`data-next="%v" data-next-text="%v">`, f.Next.URL, f.Next.Text)
+	c.WriteString(f.translation.attribute())
+	c.add(` data-next="%v" data-next-text="%v">`, f.Next.URL, f.Next.Text)
 	c.add(`<p class="goal"><b>%v</b> <small>Our solution takes %v moves.</small></p><dl>`,
 		f.Challenge.Goal, len(f.Challenge.Moves))
 	story := f.challengeStory()

@@ -21,7 +21,8 @@ type Figure struct {
 	First     int  `json:"-"` // the index of the step at which the figure opens
 	Next      Link `json:"-"` // where to go after winning a challenge; zero if nowhere
 
-	marks string // what a highlight means, unless it is "changed"
+	marks       string      // what a highlight means, unless it is "changed"
+	translation Translation // see Translate
 }
 
 // Step is a sentence, the messages it describes, and the resulting state.

@@ -43,10 +43,13 @@ func (r *Run) outcome(m Move) string {
 	if r.isCrowded() {
 		sentences = append(sentences, fmt.Sprintf("Only the oldest %d messages are shown.", MaxFlights))
 	}
-	if len(sentences) == 0 {
-		return "Nothing changes."
+	switch {
+	case len(sentences) > 0:
+		return strings.Join(sentences, " ")
+	case r.Last().row(m.Row).Fault == "down": // its row shows no other fault
+		return sentence(m.Row + " is down, so that takes effect when it restarts")
 	}
-	return strings.Join(sentences, " ")
+	return "Nothing changes."
 }
 
 // rowBefore returns a row as it was before the last step. A row may show no boxes during a fault.
@@ -100,19 +103,34 @@ func (r *Run) sentBy(name string, chosen Flight) (phrases []string) {
 
 // losses returns a sentence about the messages lost in the last step, if any.
 func (r *Run) losses() []string {
-	var receivers []string
+	var lost []Message
 	for _, m := range r.Last().Messages {
 		if m.Fate == "lost" {
-			receivers = append(receivers, m.To)
+			lost = append(lost, m)
 		}
 	}
-	switch len(receivers) {
+	switch len(lost) {
 	case 0:
 		return nil
 	case 1:
-		return []string{fmt.Sprintf("The message to %s is lost.", receivers[0])}
+		return []string{fmt.Sprintf("The message to %s is lost.", lost[0].To)}
 	}
-	return []string{fmt.Sprintf("The messages to %s are lost.", several(receivers))}
+	// Name the row whose fault explains all the losses, if there is one.
+	for _, row := range r.Last().Rows {
+		isOthers := func(m Message) bool { return m.From != row.Name && m.To != row.Name }
+		if row.Fault == "" || slices.ContainsFunc(lost, isOthers) {
+			continue
+		}
+		var directions []string
+		if slices.ContainsFunc(lost, func(m Message) bool { return m.To == row.Name }) {
+			directions = append(directions, "to")
+		}
+		if slices.ContainsFunc(lost, func(m Message) bool { return m.From == row.Name }) {
+			directions = append(directions, "from")
+		}
+		return []string{fmt.Sprintf("The messages %s %s are lost.", List(directions), row.Name)}
+	}
+	return []string{fmt.Sprintf("%d messages are lost.", len(lost))}
 }
 
 // subject returns a row's name as used in a sentence: "node 1" and "T1", but "the client".

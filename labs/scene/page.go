@@ -39,8 +39,12 @@ var (
 // HTML returns the figure with all its steps and the buttons for selecting one.
 func (f Figure) HTML() string {
 	if f.Challenge.Goal != "" {
-		return f.challengeHTML()
+		return f.translation.apply(f.challengeHTML())
 	}
+	return f.translation.apply(f.stepsHTML())
+}
+
+func (f Figure) stepsHTML() string {
 	l := newLayout(f)
 	var frames, sentences, buttons canvas
 	for i, step := range f.Steps {
@@ -54,7 +58,8 @@ func (f Figure) HTML() string {
 			branch, step.Number, step.Number, step.Program, step.Number)
 	}
 	var c canvas
-	c.add(`<figure class="scene" tabindex="0" data-first="%v" data-name="%v">`, f.First, f.Name)
+	c.add(`<figure class="scene" tabindex="0" data-first="%v" data-name="%v" `, f.First, f.Name)
+	c.WriteString(f.translation.attribute() + `>`)
 	c.add(`<figcaption>%v</figcaption>`, f.Title)
 	if f.Name != "" {
 		c.add(`<button class="take" title="Continue from this step with your own moves">Take over</button>`)

@@ -23,6 +23,8 @@ type Request struct {
 	Start  string   // the step where the reader took over: "3", or "5w" in the "wrong" branch
 	Moves  []string // see MoveID
 
+	Translation Translation // for the response's HTML; may be nil
+
 	// Crash describes how the last move killed the program, for example with an infinite loop. The
 	// move is not repeated, and Crash is shown as its result.
 	Crash string
@@ -67,7 +69,7 @@ func (s *Session) Answer(req Request) Response {
 	}
 	if req.Compare != nil {
 		defer s.Close() // the run no longer matches s.played
-		figure := compare(s.run, s.script.Challenge, req.Compare)
+		figure := compare(s.run, s.script.Challenge, req.Compare).Translate(req.Translation)
 		return Response{HTML: figure.HTML(), Won: s.run.Verdict(s.script.Challenge) != ""}
 	}
 
@@ -76,7 +78,7 @@ func (s *Session) Answer(req Request) Response {
 	if isWrong && !s.script.IsChallenge() {
 		b.mistake = s.script.Mistake
 	}
-	response := Response{HTML: b.html(), Saved: s.script.withMoves(s.commands)}
+	response := Response{HTML: req.Translation.apply(b.html()), Saved: s.script.withMoves(s.commands)}
 	response.Won = s.run.Verdict(s.script.Challenge) != ""
 	if response.Won && isWrong {
 		response.Compare = &Recording{Commands: s.commands, Steps: s.run.Steps[len(s.run.Steps)-b.moves:]}

@@ -24,6 +24,12 @@ func TestChangedCaptionStaysEnglish(t *testing.T) {
 	assert.Equal(t, []string{"1. 一。", "错误。", "2. Two, reworded."}, translated.Story())
 }
 
+func TestTextsInHTMLAreTranslatedWithTheirWordsInPlace(t *testing.T) {
+	chinese := Translation{"Undo": "撤销", "Node {1} leads term {2}.": "任期 {2} 由节点 {1} 领导。"}
+	assert.Equal(t, `<b title="Undo"> 撤销 </b><p>任期 3 由节点 &lt;i&gt; 领导。</p><p>Undo it</p>`,
+		chinese.apply(`<b title="Undo"> Undo </b><p>Node &lt;i&gt; leads term 3.</p><p>Undo it</p>`))
+}
+
 func TestParagraphWithoutItsTranslationIsAnError(t *testing.T) {
 	_, err := readChinese("A vote\n\nOne.\n一。\n")
 	assert.ErrorContains(t, err, `vote.zh: the paragraph that begins with "A vote" must have two lines`)

@@ -19,8 +19,8 @@ import (
 // each code block have copied, keyed by the block's text.
 const copyAll = `await (async () => {
 	window.blocks = {};
-	for (const frame of document.querySelectorAll(".code")) {
-		const texts = blocks[frame.querySelector("pre").textContent] = [];
+	for (const frame of document.querySelectorAll(".turns, .code:not(.turns *)")) {
+		const texts = blocks[[...frame.querySelectorAll("pre")].map((pre) => pre.textContent).join("")] = [];
 		for (const button of frame.querySelectorAll("button")) {
 			await button.onclick();
 			texts.push(clipboardText);
@@ -38,19 +38,36 @@ var (
 	arrow   = regexp.MustCompile(`\n +-> `)
 )
 
-// typedIn returns what is typed in each of a transcript's terminals.
+// typedIn returns what is typed in each of a transcript's turns.
 func typedIn(block string) (texts []string) {
-	position := map[string]int{}
+	previous := ""
 	for _, match := range command.FindAllStringSubmatch(block, -1) {
 		terminal, typed := match[1], arrow.ReplaceAllString(match[2], "\n")
-		if i, ok := position[terminal]; ok {
-			texts[i] += "\n" + typed
+		if terminal == previous {
+			texts[len(texts)-1] += "\n" + typed
 		} else {
-			position[terminal] = len(texts)
 			texts = append(texts, typed)
 		}
+		previous = terminal
 	}
 	return texts
+}
+
+// A server doesn't return, so pasted lines after it would never run.
+func TestNoBlockHasACommandAfterAServer(t *testing.T) {
+	foreground := regexp.MustCompile(`(?m)^\S*tinykv (serve|scheduler) .*[^&\\]\n.`)
+	tree := os.DirFS(treeRoot)
+	for _, dir := range pageDirs {
+		files, err := fs.Glob(tree, path.Join(dir, "*.md"))
+		require.NoError(t, err)
+		for _, file := range files {
+			text, err := fs.ReadFile(tree, file)
+			require.NoError(t, err)
+			for _, match := range codeBlock.FindAllStringSubmatch(string(text), -1) {
+				assert.NotRegexp(t, foreground, match[2], file)
+			}
+		}
+	}
 }
 
 // The blocks come from the Markdown files of both languages, so the test covers a new block too.

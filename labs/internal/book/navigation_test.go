@@ -201,3 +201,25 @@ func exportHasNoHiddenFiles(t *testing.T, r *reader) {
 	r.Follow("main a[href*='ci/run']")
 	assert.Contains(t, r.text("h1"), ".ci/")
 }
+
+func challengeSpeaksChinese(t *testing.T, r *reader) {
+	r.visit("/zh/doc/architecture/challenges.html", desktopWidth, windowHeight)
+	for _, f := range r.figures("challenges") {
+		r.lookAt(f.Name)
+		r.move(f.Challenge.Moves...)
+		for _, part := range []string{".goal b", ".harm", ".won p + p", ".tools .next", ".correct figcaption"} {
+			if r.has(part) || part != ".correct figcaption" { // one challenge has no buggy program
+				assert.Regexp(t, `^[^.]*\p{Han}`, r.text(part), "%s in %s", part, f.Name)
+			}
+		}
+	}
+	r.Screenshot("won-in-chinese")
+}
+
+func chartsFitASmallPhone(t *testing.T, r *reader) {
+	r.visit("/doc/optimizations/ladder.html", 360, windowHeight)
+	r.AwaitPage(`[...document.querySelectorAll("main p:has(img)")].every((p) => p.scrollWidth <= p.clientWidth)`)
+	r.visit("/doc/architecture/life-of-a-transaction.html", 360, windowHeight)
+	r.Await(`document.querySelector(".turns:has([data-terminal=two])").scrollIntoView() ?? true`)
+	r.Screenshot("turns")
+}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"html"
 	"io/fs"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -118,9 +119,13 @@ var lonePicture = regexp.MustCompile(`<p><img src="(?:\.\./)*([^"]+)"[^>]*></p>`
 func (b *builder) figure(paragraph string, c chapter, l language) string {
 	file := lonePicture.FindStringSubmatch(paragraph)[1]
 	if f, ok := scene.Read(b.out[file]); ok {
-		captions, err := scene.ReadTranslation(b.tree, file, l.Code)
-		if err != nil {
-			b.problem("%w", err)
+		captions := scene.Translation{}
+		for _, name := range []string{scene.Labels, file} {
+			more, err := scene.ReadTranslation(b.tree, name, l.Code)
+			if err != nil {
+				b.problem("%w", err)
+			}
+			maps.Copy(captions, more)
 		}
 		f.Next = b.afterChallenge(f.Name, c, l)
 		return f.Translate(captions).HTML()
@@ -216,12 +221,19 @@ func plainText(n ast.Node, text []byte) string {
 		if !entering {
 			return ast.WalkContinue, nil
 		}
-		switch n := n.(type) {
-		case *ast.Text:
-			b.Write(n.Segment.Value(text))
+		if n.Type() == ast.TypeBlock {
 			b.WriteByte(' ')
+		}
+		switch n := n.(type) {
+		case *ast.Text: // one word may have several of these, as start_ts has
+			b.Write(n.Segment.Value(text))
+			if n.SoftLineBreak() || n.HardLineBreak() {
+				b.WriteByte(' ')
+			}
 		case *ast.FencedCodeBlock:
-			return ast.WalkSkipChildren, nil
+			if code := n.Lines().Value(text); !isDiagram(string(code)) {
+				b.Write(code)
+			}
 		case *ast.HTMLBlock:
 			rawHTML := string(n.Lines().Value(text))
 			b.WriteString(tag.ReplaceAllString(rawHTML, " "))

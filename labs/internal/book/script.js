@@ -10,9 +10,9 @@ const nav = menu.querySelector("nav"), current = nav.querySelector("[aria-curren
 if (current) nav.scrollTop = current.offsetTop - nav.clientHeight / 2;
 
 // A drawing shrinks to no less than 70% of its size, so that its text stays readable. Beyond that,
-// it scrolls.
+// it scrolls. A chart always fits, because a number that the edge cuts off would read as another.
 addEventListener("load", () => {
-  for (const image of document.querySelectorAll("main img[src$='.svg']")) image.style.minWidth = `${image.naturalWidth * .7}px`;
+  for (const image of document.querySelectorAll("main img[src$='.svg']:not([src*='charts/'])")) image.style.minWidth = `${image.naturalWidth * .7}px`;
   // Only focusable elements can be scrolled with the keyboard.
   for (const block of document.querySelectorAll("main :is(pre, table, .drawing, p:has(img))")) {
     if (block.scrollWidth > block.clientWidth) block.tabIndex = 0;
@@ -72,18 +72,14 @@ async function copyText(text) {
   }
 }
 
-// A transcript has a button for each terminal, which copies what is typed there.
+// In a transcript, a button copies only what is typed. Each turn at a terminal is a block of its own.
 for (const code of document.querySelectorAll("main pre")) {
   const frame = document.createElement("div"), typed = [...code.querySelectorAll("kbd")];
-  const terminals = [...new Set(typed.map((line) => line.dataset.terminal))];
-  const buttons = terminals.map((name) => {
-    const label = terminals.length > 1 ? `${copy} ${name ? name + ">" : "$"}` : copy;
-    return copyButton(label, typed.filter((line) => line.dataset.terminal === name));
-  });
-  if (buttons.length === 0) buttons.push(copyButton(copy, [code]));
+  const name = typed[0]?.dataset.terminal;
+  const label = code.closest(".turns") ? `${copy} ${name ? name + ">" : "$"}` : copy;
   frame.className = "code";
   code.replaceWith(frame);
-  frame.append(code, ...buttons);
+  frame.append(code, copyButton(label, typed.length > 0 ? typed : [code]));
 }
 
 // A link may point to a line in a solution, which the page shows only after the reader confirms.

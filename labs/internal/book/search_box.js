@@ -81,10 +81,14 @@ function bestOf(sections, terms, words) {
     .slice(0, most);
 }
 
-// excerptOf returns the text around the first match, in whole words. An ellipsis marks each cut.
-function excerptOf(text, pattern) {
+// excerptOf returns the text around the terms if they appear together, or else around the rarest
+// one. It has whole words, and an ellipsis marks each cut.
+function excerptOf(text, terms) {
+  const phrase = new RegExp(terms.map((term) => `(?:${term.anywhere.source})`).join("\\s*"), "i");
+  const patterns = [phrase, ...terms.toSorted((a, b) => b.weight - a.weight).map((term) => term.anywhere)];
+  const found = patterns.map((pattern) => text.search(pattern)).find((at) => at >= 0) ?? 0;
   const isInWord = (at) => at > 0 && /^\w\w$/.test(text.slice(at - 1, at + 1));
-  let start = Math.max(0, text.search(pattern) - 40), end = start + 140;
+  let start = Math.max(0, found - 40), end = start + 140;
   while (isInWord(start)) start--;
   while (isInWord(end)) end++;
   return (start > 0 ? "…" : "") + text.slice(start, end).trim() + (end < text.length ? "…" : "");
@@ -95,7 +99,7 @@ function hitOf(section, terms, directory) {
   const link = document.createElement("a"), excerpt = document.createElement("small");
   link.href = root + directory + section.u;
   link.search = new URLSearchParams(terms.flatMap((term) => term.names).map((name) => ["mark", name]));
-  excerpt.textContent = excerptOf(section.t, terms[0].anywhere);
+  excerpt.textContent = excerptOf(section.t, terms);
   link.append(section.h ? `${section.p} › ${section.h}` : section.p, excerpt);
   return link;
 }
@@ -131,13 +135,16 @@ search.addEventListener("focus", show);
 
 // Following a hit stores the query in the history, so that Back returns to the list.
 document.addEventListener("click", (event) => {
-  if (event.target.closest("#results a")) history.replaceState({ query: search.value }, "");
+  const hit = [...results.querySelectorAll("a")].indexOf(event.target.closest("a"));
+  if (hit >= 0) history.replaceState({ query: search.value, hit }, "");
   else if (event.target !== search) closeResults();
 });
-addEventListener("pageshow", () => {
-  if (!history.state?.query) return;
-  search.value = history.state.query;
-  show();
+addEventListener("pageshow", async () => {
+  const { query, hit } = history.state ?? {};
+  if (!query) return;
+  search.value = query;
+  await show();
+  results.querySelectorAll("a")[hit]?.focus({ preventScroll: true });
 });
 
 document.addEventListener("keydown", async (event) => {
@@ -163,7 +170,7 @@ document.addEventListener("keydown", async (event) => {
 
 // blocksOfSection returns the heading that the address names and the blocks up to the next one.
 function blocksOfSection() {
-  const blocks = [...document.querySelectorAll("main > :not(footer, details, .code, .drawing, .note)")];
+  const blocks = [...document.querySelectorAll("main > :not(footer, details, .drawing, .note)")];
   const start = Math.max(0, blocks.findIndex((block) => block.matches(":target")));
   const end = blocks.findIndex((block, i) => i > start && headings.includes(block));
   return blocks.slice(start, end < 0 ? undefined : end);
@@ -175,7 +182,7 @@ function markIn(block, pattern) {
   const texts = [], walker = document.createTreeWalker(block, NodeFilter.SHOW_TEXT);
   while (walker.nextNode()) texts.push(walker.currentNode);
   for (const text of texts) {
-    if (text.parentElement.closest("svg, .controls, details")) continue;
+    if (text.parentElement.closest("svg, .controls, details, button")) continue;
     for (const match of [...text.data.matchAll(pattern)].reverse()) {
       const range = new Range();
       range.setStart(text, match.index);

@@ -37,7 +37,7 @@ func backReturnsToTheHits(t *testing.T, r *reader) {
 		var query string
 		r.Eval(`search.value`, &query)
 		require.Equal(t, "lease", query, way)
-		r.Await(`!results.hidden`)
+		r.Await(`!results.hidden && document.activeElement === results.querySelector("a")`)
 		assert.Equal(t, hits, r.text("#results"), way)
 		r.Reload()
 	}
@@ -71,6 +71,21 @@ func excerptHasWholeWords(t *testing.T, r *reader) {
 		r.Eval(fmt.Sprintf(script, text), &excerpt)
 		assert.Equal(t, want, excerpt)
 	}
+}
+
+func searchFindsCodeAndNamesWithUnderscores(t *testing.T, r *reader) {
+	for page, query := range map[string]string{"/index.html": "redis-cli", "/zh/index.html": "start_ts"} {
+		r.search(page, query)
+		assert.Contains(t, r.text("#results a small"), query)
+	}
+}
+
+func chineseExcerptShowsThePhrase(t *testing.T, r *reader) {
+	r.search("/zh/index.html", "日志")
+	var excerpt string
+	const script = `excerptOf(%q, wordsOf("日志压缩").map((word) => termOf(word, indexes["zh/"])))`
+	r.Eval(fmt.Sprintf(script, "日志"+strings.Repeat("很长", 200)+"日志压缩"), &excerpt)
+	assert.Contains(t, excerpt, "日志压缩")
 }
 
 func chineseWordOnAnEnglishPageFindsChinesePages(t *testing.T, r *reader) {

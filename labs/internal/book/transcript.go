@@ -26,9 +26,12 @@ func isTranscript(code, language string) bool {
 }
 
 // transcript returns a session as HTML. Each typed line is a kbd element that names its terminal,
-// so that script.js can copy it without the prompts and the output.
+// so that script.js can copy it without the prompts and the output. A dialogue between terminals
+// has a block for each turn, because its result depends on their order.
 func transcript(code string) string {
-	var out strings.Builder
+	var turns []string      // the finished ones
+	var out strings.Builder // the current turn
+	var hasPrompt bool      // an earlier line had one
 	var terminal string
 	var endWord string // ends the open here-document, if there is one
 	var isTyped bool   // of the latest line
@@ -43,6 +46,11 @@ func transcript(code string) string {
 			}
 		case isContinued:
 		case match != nil:
+			if hasPrompt && match[1] != terminal {
+				turns = append(turns, out.String())
+				out.Reset()
+			}
+			hasPrompt = true
 			shown, terminal = match[0], match[1]
 			isTyped = true
 		default:
@@ -62,5 +70,9 @@ func transcript(code string) string {
 			endWord = match[1]
 		}
 	}
-	return "<pre>" + out.String() + "</pre>"
+	blocks := "<pre>" + strings.Join(append(turns, out.String()), "</pre><pre>") + "</pre>"
+	if len(turns) > 0 {
+		return `<div class="turns">` + blocks + `</div>`
+	}
+	return blocks
 }

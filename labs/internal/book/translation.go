@@ -47,9 +47,8 @@ func CheckTranslations(tree fs.FS) (warnings, problems []string) {
 	return append(warnings, sceneWarnings...), slices.Concat(problems, missedAnchors(current), sceneProblems)
 }
 
-// scenePictures matches the pictures whose captions are translated. The challenges remain in
-// English.
-const scenePictures = "labs/handouts/scenes/*.svg"
+// scenePictures matches the pictures whose captions are translated: scenes and challenges.
+const scenePictures = "labs/handouts/*/*.svg"
 
 // checkScenes returns a warning for each scene whose translation is missing a caption or has an
 // extra one. It returns a problem for each unreadable translation.

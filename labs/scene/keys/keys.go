@@ -20,6 +20,8 @@ type Player struct {
 	Store *scripttest.Store
 	// Observe is called after each command the store runs; it may be nil.
 	Observe func(client, command string, keys []string, result string)
+	// Told is called with each result that a client gets; it may be nil.
+	Told func(client, result string)
 
 	clients  []*client
 	keys     map[string]bool // every key named in a command so far
@@ -184,6 +186,9 @@ func (p *Player) Tell(name, result string) {
 		c.shown = false
 	}
 	c.results = append(c.results, result)
+	if p.Told != nil {
+		p.Told(name, result)
+	}
 }
 
 // Records returns a key's lock (or nil) and its versions, newest first.

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"html"
 	"path/filepath"
 	"regexp"
@@ -60,7 +61,10 @@ func TestMoveSaysWhatCameOfIt(t *testing.T) {
 			"Node 3 becomes leader of term 3, appends 3/3, and sends “Append” to nodes 1 and 2."},
 		{"2aa-short-log", "read_1 settle", "Node 1 reports “read 1 is confirmed at index 2”."},
 		{"2bc-stale-read", "crash_2 restart_2", "Store 2 is up again."},
-		{"2bc-stale-read", "get_1_a settle", "The client gets “1” for “get a”."},
+		{"2bc-stale-read", "get_1_a settle", "The client gets “1” from store 1 for “get a”."},
+		{"2bc-stale-read", "get_1_a get_1_a get_1_a crash_1", "The client gives up on “get a”, gives up on “get a”, " +
+			"and gives up on “get a”. Store 1 is down."},
+		{"2aa-short-log", "crash_3 cut_3", "Node 3 is down, so that takes effect when it restarts."},
 		{"3bb-wrong-region", "split_1_1_g settle", "Store 1 now has the keys before g in region 1, and gets " +
 			"region 2 with the keys from g on. The same goes for stores 2 and 3."},
 		{"4b-missing-update", "T1_Step T1_Step", "T1 reads n = 7, starts committing, and sends “prewrite” to key n."},
@@ -79,12 +83,54 @@ func TestWrongProgramsMoveSaysWhatWentWrong(t *testing.T) {
 		{"2ac-forgotten-vote", 2, "Node 2 is up again, and has forgotten its vote."},
 		{"2ab-earlier-term", 19, "Node 1 commits 3/2"},
 		{"2ba-lost-write", 5, "Store 2 is up again, and loses 6/6 and 7/6."},
-		{"3bb-wrong-region", 9, "The client gets “1” for “get k”."},
+		{"3bb-wrong-region", 9, "The client gets “1” from store 2 for “get k”."},
 		{"4b-missing-update", 8, "Key n commits the value 8"},
 	} {
 		assert.Contains(t, find(t, boardOfSolution(t, c.challenge, c.moves), outcomePattern), c.want)
 	}
 }
+
+func TestLossesNameTheStoreThatIsCutOff(t *testing.T) {
+	board := boardAfter(t, "2bc-stale-read", "write_1_a cut_1 timeout_2 settle")
+	assert.Contains(t, find(t, board, outcomePattern), "The messages to and from store 1 are lost.")
+}
+
+func TestReadAfterOverlappingWritesSaysWhyItIsNotStale(t *testing.T) {
+	// Store 1 gets the acknowledgement of a=2 only after the client has sent a=3 to store 2.
+	const moves = "write_1_a deliver_1-2_App_r1_1 timeout_2 deliver_2-3_Vote_r1_1 deliver_3-2_VoteResp_r1_1 " +
+		"write_2_a deliver_2-1_AppResp_r1_1 cut_1 settle get_1_a"
+	file := filepath.Join(root, "labs/handouts/challenges/2bc-stale-read.txt")
+	script := mustLoad(t, file)
+	req := scene.Request{Script: textOfFile(t, file), Start: script.Challenge.Start(), Moves: strings.Fields(moves)}
+	response := answerOn(t, script.Mutant, req)
+	require.False(t, response.Won)
+	assert.Contains(t, find(t, response.HTML, outcomePattern), "“put a=2” and “put a=3” overlapped")
+}
+
+func TestEachAnswerIsInTheSentenceOfItsMove(t *testing.T) {
+	answers := 0
+	for _, file := range challenges(t) {
+		script := mustLoad(t, file)
+		for seed := *firstSeed; seed < *firstSeed+max(20, *runs); seed++ {
+			h, moves := playChallenge(script, seed)
+			first := len(h.Steps) - len(moves)
+			for _, step := range h.Steps[first:] {
+				var got []string // as the network saw them
+				for _, m := range step.Messages {
+					if m.To == "client" {
+						got = append(got, fmt.Sprintf("gets “%s” from %s", m.Text, m.From))
+					}
+				}
+				answers += len(got)
+				assert.Equal(t, got, answerPattern.FindAllString(step.Outcome, -1), "%s: %v", file, moves)
+			}
+			h.game.Close()
+		}
+	}
+	assert.Positive(t, answers)
+}
+
+var answerPattern = regexp.MustCompile(`gets “[^”]*” from store \d`)
 
 func TestWinNamesTheHarm(t *testing.T) {
 	const harm = `class="harm">([^<]*)`

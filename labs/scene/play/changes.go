@@ -26,7 +26,7 @@ func (p *storePlayer) Changes(old, now scene.Row, messages []scene.Message) []st
 	phrases := statusChanges(old, now)
 	switch {
 	case now.Name == "client":
-		return answers(old, now)
+		return p.news[now.Name]
 	case now.Fault == "down": // the row shows nothing else
 	case p.showLogs:
 		phrases = slices.Concat(phrases, logChanges(old, now), dataChanges(old, now))
@@ -37,11 +37,11 @@ func (p *storePlayer) Changes(old, now scene.Row, messages []scene.Message) []st
 }
 
 // Changes implements scene.Game.
-func (*clientPlayer) Changes(old, now scene.Row, messages []scene.Message) []string {
+func (p *clientPlayer) Changes(old, now scene.Row, messages []scene.Message) []string {
 	if strings.HasPrefix(now.Name, "key ") {
 		return append(keyChanges(old, now), reports(now.Name, messages)...)
 	}
-	phrases := append(statusChanges(old, now), answers(old, now)...)
+	phrases := append(statusChanges(old, now), p.news[now.Name]...)
 	if len(phrases) == 0 { // the reply only advanced the call to its next request
 		for _, m := range messages {
 			if m.To == now.Name && m.From != m.To && m.Fate == "" {
@@ -236,30 +236,22 @@ func keyChanges(old, now scene.Row) (phrases []string) {
 	return phrases
 }
 
-// answers describes the new results in a client's note, such as "put a=1 → ok".
-func answers(old, now scene.Row) (phrases []string) {
-	known := strings.Split(old.Note, "; ")
-	for result := range strings.SplitSeq(now.Note, "; ") {
-		request, answer, isAnswer := strings.Cut(result, " → ")
-		switch {
-		case result == "" || slices.Contains(known, result):
-		case answer == "waits":
-			phrases = append(phrases, fmt.Sprintf("waits for a response to “%s”", request))
-		case strings.HasPrefix(request, "reads "):
-			phrases = append(phrases, request+" = "+answer)
-		case isAnswer:
-			phrases = append(phrases, fmt.Sprintf("gets “%s” for “%s”", answer, request))
-		case strings.HasPrefix(result, "began at"):
-			phrases = append(phrases, strings.Replace(result, "began at", "begins at timestamp", 1))
-		case result == inCommit:
-			phrases = append(phrases, "starts committing")
-		case strings.HasPrefix(result, "the read"):
-			phrases = append(phrases, "reports that "+result)
-		default:
-			phrases = append(phrases, result)
-		}
+// resultInWords describes a result in a transaction's row, such as "Commit → ok".
+func resultInWords(result string) string {
+	request, answer, isAnswer := strings.Cut(result, " → ")
+	switch {
+	case strings.HasPrefix(request, "reads "):
+		return request + " = " + answer
+	case isAnswer:
+		return fmt.Sprintf("gets “%s” for “%s”", answer, request)
+	case strings.HasPrefix(result, "began at"):
+		return strings.Replace(result, "began at", "begins at timestamp", 1)
+	case result == inCommit:
+		return "starts committing"
+	case strings.HasPrefix(result, "the read"):
+		return "reports that " + result
 	}
-	return phrases
+	return result
 }
 
 // saidAlready matches events that only restate the move, a change to the row, or a violation.

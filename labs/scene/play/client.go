@@ -56,12 +56,13 @@ type requestCopy struct {
 func newClientPlayer() scene.Player {
 	p := &clientPlayer{Player: keys.New(harness{}), calls: map[string]*call{}}
 	p.Observe = p.observe
+	p.Told = func(client, result string) { p.tell(client, "%s", resultInWords(result)) }
 	return p
 }
 
 // Do implements scene.Player.
 func (p *clientPlayer) Do(line string) []scene.Message {
-	p.sent = nil
+	p.network = network{}
 	name, command, _ := strings.Cut(line, ": ")
 	verb, argument, _ := strings.Cut(line, " ")
 	switch {

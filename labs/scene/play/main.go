@@ -207,8 +207,20 @@ func parse(command string) (words []string, options map[string]string) {
 	return words, options
 }
 
-// network collects a command's messages.
-type network struct{ sent []scene.Message }
+// network collects a command's messages, and what the clients learn during it.
+type network struct {
+	sent []scene.Message
+	news map[string][]string // by row: phrases for scene.Game's Changes
+}
+
+// tell records what a row has learned. A row shows only a client's latest results, so they can't be
+// read from it afterwards.
+func (n *network) tell(row, format string, args ...any) {
+	if n.news == nil {
+		n.news = map[string][]string{}
+	}
+	n.news[row] = append(n.news[row], fmt.Sprintf(format, args...))
+}
 
 // send records a message. fate is "lost" or "delayed", or empty if the message arrives.
 func (n *network) send(from, to, text, fate string) {

@@ -64,7 +64,8 @@ func storeName(id uint64) string { return fmt.Sprint("store ", id) }
 
 // Do implements scene.Player.
 func (p *storePlayer) Do(command string) []scene.Message {
-	p.sent = nil
+	p.network = network{}
+	earlier := len(p.requests)
 	words, options := parse(command)
 	switch verb, args := words[0], words[1:]; verb {
 	case "cluster":
@@ -94,6 +95,11 @@ func (p *storePlayer) Do(command string) []scene.Message {
 	}
 	p.Run()
 	p.checkPairs()
+	for _, r := range p.requests[earlier:] {
+		if r.result == "waits" {
+			p.tell("client", "waits for a response to “%s”", r.text)
+		}
+	}
 	return p.sent
 }
 

@@ -154,4 +154,27 @@ func (p *storePlayer) checkRead(get *request) {
 				get.Store.ID, get.text, get.value, r.Store.ID, r.value)
 		}
 	}
+	if len(p.found) == 0 {
+		p.explainOverlap(get, succeeded)
+	}
+}
+
+// explainOverlap says why a get that violates nothing may look stale: it has missed an acknowledged
+// put that was sent or acknowledged after the put whose value it returned.
+func (p *storePlayer) explainOverlap(get *request, succeeded []*request) {
+	i := slices.IndexFunc(p.requests, func(r *request) bool {
+		return r.isPut && r.key == get.key && r.value == get.value
+	})
+	if i < 0 {
+		return
+	}
+	seen := p.requests[i]
+	for _, missed := range succeeded {
+		looksLater := missed.began > seen.began || seen.ended != 0 && missed.ended > seen.ended
+		if missed.isPut && missed != seen && missed.ended < get.began && looksLater {
+			p.tell("client", "can't call that stale: “%s” and “%s” overlapped, so either may count as the later one",
+				seen.text, missed.text)
+			return
+		}
+	}
 }

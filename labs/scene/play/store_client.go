@@ -68,6 +68,7 @@ func (p *storePlayer) showAnswers(s *storetest.Store) {
 			p.cache = stale.Current
 		}
 		p.send(storeName(s.ID), "client", r.result, "")
+		p.tell("client", "gets “%s” from store %d for “%s”", r.result, r.Store.ID, r.text)
 		p.checkAnswer(r)
 	}
 }
@@ -88,6 +89,7 @@ func (p *storePlayer) abandonRequests(s *storetest.Store) {
 	for _, r := range p.requests {
 		if r.Store == s && r.result == "waits" {
 			r.result = "no answer"
+			p.tell("client", "gives up on “%s”", r.text)
 		}
 	}
 }
