@@ -121,9 +121,9 @@ func (b board) addFlight(c *canvas, i int, s slot) {
 		moves = moves[1:]
 		c.add(`<button class="letter" data-move="%v" title="%v"><span class="spoken">%v </span>`,
 			MoveID(deliver.Command), deliver.Sentence, deliver.Label)
-		c.add(`<b>%v</b> to %v <small>%v</small></button>`, s.Name, subject(s.To), s.description())
+		c.add(`<b translate="no">%v</b> to %v <small>%v</small></button>`, s.Name, subject(s.To), s.description())
 	} else {
-		c.add(`<span class="letter" title="%v"><b>%v</b> to %v <small>%v</small></span>`,
+		c.add(`<span class="letter" title="%v"><b translate="no">%v</b> to %v <small>%v</small></span>`,
 			s.description(), s.Name, subject(s.To), s.Obstacle)
 	}
 	for _, m := range moves {

@@ -113,7 +113,7 @@ func (r *Run) losses() []string {
 	case 0:
 		return nil
 	case 1:
-		return []string{fmt.Sprintf("The message to %s is lost.", lost[0].To)}
+		return []string{fmt.Sprintf("The message from %s to %s is lost.", lost[0].From, lost[0].To)}
 	}
 	// Name the row whose fault explains all the losses, if there is one.
 	for _, row := range r.Last().Rows {

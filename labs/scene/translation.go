@@ -80,7 +80,8 @@ func (f Figure) Captions() []string {
 
 var (
 	// textInHTML matches the text between two tags. It captures that text without outer spaces.
-	textInHTML = regexp.MustCompile(`>\s*([^<>\s](?:[^<>]*[^<>\s])?)\s*<`)
+	// The match begins with the attribute translate="no" if the first tag ends with it.
+	textInHTML = regexp.MustCompile(`(?:translate="no")?>\s*([^<>\s](?:[^<>]*[^<>\s])?)\s*<`)
 	// placeholder matches {1}, with or without the backslashes that regexp.QuoteMeta adds.
 	placeholder = regexp.MustCompile(`\\?\{(\d)\\?\}`)
 )
@@ -103,6 +104,9 @@ func (t Translation) apply(markup string) string {
 		}
 	}
 	return textInHTML.ReplaceAllStringFunc(markup, func(match string) string {
+		if match[0] != '>' {
+			return match
+		}
 		escaped := textInHTML.FindStringSubmatch(match)[1]
 		text := html.UnescapeString(escaped)
 		translated := t[text]

@@ -111,7 +111,8 @@ func (c *Cluster) RemoveStore(id uint64) (Change, error) {
 			ErrInvalid)
 	}
 	if n := info.Load.Replicas; n > 0 {
-		return Change{}, fmt.Errorf("%w: replicas on the store: %d: drain it first, and wait until they have moved", ErrInvalid, n)
+		return Change{}, fmt.Errorf("%w: replicas on the store: %d: drain it first, and let them move",
+			ErrInvalid, n)
 	}
 	info.Store.State = Tombstone
 	return c.changeStore(info.Store), nil

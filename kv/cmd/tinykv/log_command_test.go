@@ -57,8 +57,15 @@ func TestLogShowsAnEntryBeforeAndAfterItIsReplaced(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			c := newClusterIn(t, dir, append(flags, slowTicks)...)
-			running := func() map[string]shownEntry {
-				return shownEntries(t, "shell", "--scheduler", c.SchedulerAddr(), "--json", "log", "1", "1", "1000")
+			// await polls the running stores, because a slow one is shown without its entries.
+			await := func(holds func(map[string]shownEntry) bool) map[string]shownEntry {
+				for ctx := step(t); ; {
+					entries := shownEntries(t, "shell", "--scheduler", c.SchedulerAddr(), "--json", "log", "1")
+					if holds(entries) {
+						return entries
+					}
+					require.NoError(t, ctx.Err(), "%v", entries)
+				}
 			}
 			dataDir := filepath.Join(dir, "store1")
 			stopped := func() map[string]shownEntry {
@@ -76,18 +83,20 @@ func TestLogShowsAnEntryBeforeAndAfterItIsReplaced(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, c.Kill(2))
 			require.NoError(t, c.Kill(3))
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			require.Error(t, raw.Put(ctx, []byte("a"), []byte("lost")))
+			ctx, giveUp := context.WithCancel(step(t))
+			putEnded := make(chan error, 1)
+			go func() { putEnded <- raw.Put(ctx, []byte("a"), []byte("lost")) }()
+			await(func(entries map[string]shownEntry) bool { return entries[lost].Index > 0 })
+			giveUp()
+			require.Error(t, <-putEnded)
 			require.NoError(t, c.Cut(step(t), 1))
 			hasNoLeader := func() bool { return len(c.Leaders(step(t))) == 0 }
 			require.Eventually(t, hasNoLeader, stepTimeout, 50*time.Millisecond)
-			require.Equal(t, []uint64{1}, running()[lost].Stores)
 
 			require.NoError(t, c.Restart(step(t), 2, 3))
 			require.NoError(t, c.Shell(step(t), "put", "b", "kept"))
-			before := running()[lost]
-			require.True(t, before.Conflict)
+			before := await(func(entries map[string]shownEntry) bool { return entries[lost].Conflict })[lost]
+			assert.Equal(t, []uint64{1}, before.Stores)
 
 			require.NoError(t, c.Kill(1))
 			assert.Equal(t, before.Index, stopped()[lost].Index)
@@ -95,9 +104,8 @@ func TestLogShowsAnEntryBeforeAndAfterItIsReplaced(t *testing.T) {
 			require.NoError(t, c.Restart(step(t), 1))
 			require.NoError(t, c.Heal(step(t), 1))
 			require.NoError(t, c.TransferLeader(step(t), 1))
-			after := running()
+			after := await(func(entries map[string]shownEntry) bool { return len(entries[kept].Stores) == 3 })
 			assert.NotContains(t, after, lost)
-			assert.Equal(t, []uint64{1, 2, 3}, after[kept].Stores)
 
 			assertRefused(t, "use tinykv shell log REGION", "log", "--data-dir", dataDir)
 			require.NoError(t, c.Kill(1))

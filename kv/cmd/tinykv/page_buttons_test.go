@@ -6,6 +6,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -126,11 +127,14 @@ func TestPageExplainsKilledStores(t *testing.T) {
 func TestPageShowsAnEntrysCommand(t *testing.T) {
 	p := newTab(t, "3")
 	p.enter("put a '<b>1'")
-	p.Await(`state.regions[0].peers.every((peer) => peer.raft?.applied >= 11)`)
+	index := regexp.MustCompile(`(?m)^(\d+) .*put "a"`).FindStringSubmatch(p.enter("log 1"))[1]
 	t.Run("click on an entry", func(t *testing.T) {
 		p := p.in(t)
-		click(p.Browser, `.member .entries [title="log 1 11"]`)
-		p.Await(lastEntry + `.textContent.includes("COMMAND")`)
+		cell := fmt.Sprintf(`.member .entries [title="log 1 %s"]`, index)
+		p.Await(fmt.Sprintf(`document.querySelector(%q)`, cell))
+		click(p.Browser, cell)
+		p.Await(fmt.Sprintf(`%s.children[1].textContent === "log 1 %s"`, lastEntry, index))
+		assert.Contains(t, p.reply(), `put "a" "<b>1"`)
 	})
 	t.Run("the button", func(t *testing.T) {
 		p := p.in(t)

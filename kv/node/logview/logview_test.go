@@ -2,9 +2,11 @@ package logview
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
@@ -43,6 +45,8 @@ func TestEntriesAreDescribedAsUsersTypedThem(t *testing.T) {
 	split := func(start []byte) raft.Entry {
 		return entryOf(t, command.Split{Regions: []command.NewRegion{{ID: 7, Start: start, PeerIDs: []uint64{8}}}})
 	}
+	epoch := time.Unix(0, 0).Format("15:04:05.000")
+	commit := fmt.Sprintf(`commit "a" at %[1]s+6: delete (start %[1]s+5); unlock "a"`, epoch)
 	for want, entry := range map[string]raft.Entry{
 		"no-op":                     {},
 		"remove peer 4":             {Type: raft.EntryConfChange, Data: remove.Encode()},
@@ -50,10 +54,10 @@ func TestEntriesAreDescribedAsUsersTypedThem(t *testing.T) {
 		`split off region 7 at "g"`: split([]byte("g")),
 
 		`put "a\x0a" "1" until 1970-01-01T00:01:00Z in column family lock`: entryOf(t, command.Write{Batch: expiring}),
-		`lock "a": put "1" (start 5)`: writeOf(t, func(b *engine.Batch) {
+		fmt.Sprintf(`lock "a": put "1" (start %s+5)`, epoch): writeOf(t, func(b *engine.Batch) {
 			mvcc.PutLock(b, a, mvcc.Lock{Kind: mvcc.KindPut, Primary: []byte("a"), StartTS: 5, ShortValue: one})
 		}),
-		`commit "a": delete (start 5, commit 6); unlock "a"`: writeOf(t, func(b *engine.Batch) {
+		commit: writeOf(t, func(b *engine.Batch) {
 			mvcc.PutWrite(b, a, 6, mvcc.Write{Kind: mvcc.KindDelete, StartTS: 5})
 			mvcc.DeleteLock(b, a)
 		}),

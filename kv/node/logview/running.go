@@ -61,7 +61,7 @@ func (s service) ReadLog(ctx context.Context, req *storepb.ReadLogRequest) (*sto
 	}
 	log := read.describe() // decoding takes a while, so it is done outside the store's loop
 	log.Role = view.State.String()
-	log.Committed = view.Committed // a store writes its commit index lazily
+	log.Committed = max(log.Committed, view.Committed) // either may lag
 	log.Applied = view.Applied.Index
 	return log, nil
 }

@@ -77,16 +77,20 @@ func openInEngine(files vfs.FS, dir string) (raftlog.Log, error) {
 
 // Table returns the entries of a region's log within a span.
 func (s *Stopped) Table(region uint64, span Span) (Table, error) {
-	table := Table{Region: region, Span: span, Replicas: []Replica{{Store: s.store}}}
-	read := func(indexes []uint64) error {
-		e, err := readExcerpt(s.Log, region, indexes, math.MaxInt)
-		table.Replicas[0].Log = e.describe()
-		table.Replicas[0].Log.Role = stoppedRole
-		return err
+	bounds, err := readExcerpt(s.Log, region, nil, 0)
+	if err != nil {
+		return Table{}, err
 	}
-	if err := read(nil); err != nil {
-		return table, err
-	}
+	log := bounds.describe()
+	log.Role = stoppedRole
+	table := Table{Region: region, Span: span, Replicas: []Replica{{Store: s.store, Log: log}}}
 	indexes, _ := span.Indexes(table.Replicas, math.MaxInt)
-	return table, read(indexes)
+	for _, index := range indexes { // one at a time, so that only the descriptions add up
+		one, err := readExcerpt(s.Log, region, []uint64{index}, maxReadBytes)
+		if err != nil {
+			return Table{}, err
+		}
+		log.Entries = append(log.Entries, one.describe().Entries...)
+	}
+	return table, nil
 }

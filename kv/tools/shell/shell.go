@@ -260,7 +260,8 @@ func (s *Shell) write(res result) error {
 		return line.flush()
 	}
 	out, text := s.opts.Out, res.text()
-	columns := cmp.Or(max(s.columns, 0), math.MaxInt32)
+	const unlimited = math.MaxInt32
+	columns := cmp.Or(max(s.columns, 0), unlimited)
 	if screen.IsTerminal(out) {
 		columns = screen.Columns(out)
 	}
@@ -269,7 +270,9 @@ func (s *Shell) write(res result) error {
 		text = screen.Fit(res.textWithin(columns), columns)
 		text = joinLines(text, res.next)
 	case logResult:
-		text = res.Text(min(columns, max(s.columns, screen.Columns(out))))
+		if columns != unlimited {
+			text = res.Text(columns)
+		}
 	case value:
 		if b, found := res.bytes(); found && s.printsForProgram() {
 			_, err := out.Write(append(b, '\n'))

@@ -13,7 +13,6 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
-	scheduler "tinykv/scheduler/client"
 )
 
 // Transactions is the part of the client that the shell uses for transactions.
@@ -78,7 +77,8 @@ func transactionCommands() []command {
 
 func runBegin(ctx context.Context, s *Shell, _ input) (result, error) {
 	if s.txn != nil {
-		return nil, fmt.Errorf("transaction %s is still open: type commit or rollback", formatTS(s.txn.StartTS()))
+		return nil, fmt.Errorf("transaction %s is still open: type commit or rollback",
+			mvcc.DescribeTS(s.txn.StartTS()))
 	}
 	var err error
 	if s.txn, err = s.opts.Transactions.Begin(ctx); err != nil {
@@ -86,7 +86,7 @@ func runBegin(ctx context.Context, s *Shell, _ input) (result, error) {
 		return nil, err
 	}
 	s.failed = false
-	return report{"transaction " + formatTS(s.txn.StartTS()), object{"start_ts": decimal(s.txn.StartTS())}}, nil
+	return report{"transaction " + mvcc.DescribeTS(s.txn.StartTS()), object{"start_ts": decimal(s.txn.StartTS())}}, nil
 }
 
 func runCommit(ctx context.Context, s *Shell, in input) (result, error) {
@@ -185,14 +185,14 @@ func explain(err error) error {
 			truncate(conflict.Key))
 	case errors.As(err, &conflict) && conflict.ConflictCommitTS == 0:
 		return fmt.Errorf("conflict: transaction %s has locked %s; nothing was written: begin again",
-			formatTS(conflict.ConflictStartTS), truncate(conflict.Key))
+			mvcc.DescribeTS(conflict.ConflictStartTS), truncate(conflict.Key))
 	case errors.As(err, &conflict):
 		return fmt.Errorf("conflict: another transaction committed %s at %s, after this one began; nothing was "+
 			"written: begin again",
-			truncate(conflict.Key), formatTS(conflict.ConflictCommitTS))
+			truncate(conflict.Key), mvcc.DescribeTS(conflict.ConflictCommitTS))
 	case errors.As(err, &locked):
 		return fmt.Errorf("transaction %s locked %s and didn't finish in time",
-			formatTS(locked.Lock.StartTS), truncate(locked.Key))
+			mvcc.DescribeTS(locked.Lock.StartTS), truncate(locked.Key))
 	case errors.Is(err, client.ErrDeadlock):
 		return fmt.Errorf("%w: begin again", err)
 	}
@@ -293,7 +293,7 @@ func (r mvccResult) text() string {
 		rows = append(rows, []string{
 			"┌ locked",
 			recordText(l.Kind, l.content),
-			"by transaction " + formatTS(l.Started) + ", primary " + Quote(l.primary),
+			"by transaction " + mvcc.DescribeTS(l.Started) + ", primary " + Quote(l.primary),
 		})
 	}
 	for i, v := range r.Versions {
@@ -302,9 +302,9 @@ func (r mvccResult) text() string {
 			branch = "└ "
 		}
 		rows = append(rows, []string{
-			branch + formatTS(v.Committed),
+			branch + mvcc.DescribeTS(v.Committed),
 			recordText(v.Kind, v.content),
-			"by transaction " + formatTS(v.Started),
+			"by transaction " + mvcc.DescribeTS(v.Started),
 		})
 	}
 	if len(rows) == 0 {
@@ -319,15 +319,4 @@ func recordText(kind string, c content) string {
 		return kind + " " + c.text()
 	}
 	return kind
-}
-
-// formatTS formats a timestamp as a time of day, followed by its logical counter if nonzero:
-// "15:04:05.123+2".
-func formatTS(ts uint64) string {
-	parts := scheduler.TimestampFromUint64(ts)
-	text := time.UnixMilli(parts.Physical).Format("15:04:05.000")
-	if parts.Logical > 0 {
-		text += fmt.Sprintf("+%d", parts.Logical)
-	}
-	return text
 }

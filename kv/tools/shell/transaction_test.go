@@ -18,6 +18,7 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/node"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 )
 
 var (
@@ -259,7 +260,7 @@ func TestConflictNamesTheHolderOfTheLock(t *testing.T) {
 	}
 	defer shells["older"].rollback()
 	err := putInTransaction(t, shells["younger"])
-	assert.ErrorContains(t, err, "transaction "+formatTS(shells["older"].txn.StartTS())+" has locked a")
+	assert.ErrorContains(t, err, "transaction "+mvcc.DescribeTS(shells["older"].txn.StartTS())+" has locked a")
 }
 
 func TestLockOfAKeyThatChangedAfterItWasReadIsAConflict(t *testing.T) {

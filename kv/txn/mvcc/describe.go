@@ -1,13 +1,25 @@
-// Operations on transactional records in words, for the shell's log command.
+// Timestamps, and operations on transactional records, in words.
 
 package mvcc
 
 import (
 	"fmt"
+	"time"
 
 	"tinykv/internal/wording"
 	"tinykv/kv/engine"
 )
+
+// DescribeTS returns a timestamp's local time of day, followed by its logical counter if that isn't
+// zero: "15:04:05.123+2".
+func DescribeTS(ts uint64) string {
+	const logicalBits = 18
+	text := time.UnixMilli(int64(ts >> logicalBits)).Format("15:04:05.000")
+	if logical := ts % (1 << logicalBits); logical > 0 {
+		text += fmt.Sprintf("+%d", logical)
+	}
+	return text
+}
 
 // DescribeOp returns the step of a transaction that an operation carries out, such as
 // `unlock "a"`. Error: engine.ErrCorrupt.
@@ -26,31 +38,32 @@ func DescribeOp(op engine.Op) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	name := wording.Key(user)
+	name, at := wording.Key(user), DescribeTS(ts)
 
 	switch {
 	case op.Kind == engine.OpDelete && op.CF == engine.Lock:
 		return "unlock " + name, nil
 	case op.Kind == engine.OpDelete:
-		return fmt.Sprintf("drop %s at %d from the %s column family", name, ts, op.CF), nil
+		return fmt.Sprintf("drop %s at %s from the %s column family", name, at, op.CF), nil
 	case op.CF == engine.Default:
-		return fmt.Sprintf("value %s %s (start %d)", name, wording.Key(op.Value), ts), nil
+		return fmt.Sprintf("value %s %s (start %s)", name, wording.Key(op.Value), at), nil
 	case op.CF == engine.Lock:
 		lock, err := decodeLock(op.Value)
 		if err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("lock %s: %s (start %d)", name, lock.Kind.with(lock.ShortValue), lock.StartTS), nil
+		change := lock.Kind.with(lock.ShortValue)
+		return fmt.Sprintf("lock %s: %s (start %s)", name, change, DescribeTS(lock.StartTS)), nil
 	}
 	write, err := decodeWrite(op.Value)
 	if err != nil {
 		return "", err
 	}
 	if write.Kind == KindRollback {
-		return fmt.Sprintf("roll back %s (start %d)", name, ts), nil
+		return fmt.Sprintf("roll back %s (start %s)", name, at), nil
 	}
 	change := write.Kind.with(write.ShortValue)
-	return fmt.Sprintf("commit %s: %s (start %d, commit %d)", name, change, write.StartTS, ts), nil
+	return fmt.Sprintf("commit %s at %s: %s (start %s)", name, at, change, DescribeTS(write.StartTS)), nil
 }
 
 // with returns the name of a kind, followed by the record's value if it holds one.

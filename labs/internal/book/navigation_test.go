@@ -83,7 +83,7 @@ func switchKeepsTheRun(t *testing.T, r *reader) {
 	r.Await(`history.replaceState(null, "", "#a-heading") ?? true`)
 	r.switchTo("zh")
 	r.wait()
-	assert.Contains(t, r.text(".last"), "Move 2.")
+	assert.Contains(t, r.text(".last"), "第 2 步。")
 }
 
 func switchForgetsARunThatIsOutOfView(t *testing.T, r *reader) {

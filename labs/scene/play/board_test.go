@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"html"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -50,7 +51,7 @@ func TestMoveSaysWhatCameOfIt(t *testing.T) {
 		{"2ac-forgotten-vote", "crash_2 restart_2", "Node 2 is up again, and remembers its vote for node 1."},
 		{"2ac-forgotten-vote", "deliver_3-2_Vote_1",
 			"Node 2 sends “Vote refused” to node 3, because it has voted for node 1."},
-		{"2ac-forgotten-vote", "drop_3-2_Vote_1", "The message to node 2 is lost."},
+		{"2ac-forgotten-vote", "drop_3-2_Vote_1", "The message from node 3 to node 2 is lost."},
 		{"2aa-counted-twice", "deliver_5-4_Vote_1",
 			"Node 4 moves on to term 2, votes for node 5, and sends “Vote granted” to node 5."},
 		{"2aa-counted-twice", granted, "One more “Vote granted” is in flight."},
@@ -62,8 +63,7 @@ func TestMoveSaysWhatCameOfIt(t *testing.T) {
 		{"2aa-short-log", "read_1 settle", "Node 1 reports “read 1 is confirmed at index 2”."},
 		{"2bc-stale-read", "crash_2 restart_2", "Store 2 is up again."},
 		{"2bc-stale-read", "get_1_a settle", "The client gets “1” from store 1 for “get a”."},
-		{"2bc-stale-read", "get_1_a get_1_a get_1_a crash_1", "The client gives up on “get a”, gives up on “get a”, " +
-			"and gives up on “get a”. Store 1 is down."},
+		{"2bc-stale-read", "get_1_a crash_1", "The client gives up on “get a”. Store 1 is down."},
 		{"2aa-short-log", "crash_3 cut_3", "Node 3 is down, so that takes effect when it restarts."},
 		{"3bb-wrong-region", "split_1_1_g settle", "Store 1 now has the keys before g in region 1, and gets " +
 			"region 2 with the keys from g on. The same goes for stores 2 and 3."},
@@ -124,10 +124,40 @@ func TestEachAnswerIsInTheSentenceOfItsMove(t *testing.T) {
 				answers += len(got)
 				assert.Equal(t, got, answerPattern.FindAllString(step.Outcome, -1), "%s: %v", file, moves)
 			}
+			if keys, ok := h.game.(*clientPlayer); ok {
+				answers += checkTransactionResults(t, h, keys)
+			}
 			h.game.Close()
 		}
 	}
 	assert.Positive(t, answers)
+}
+
+// checkTransactionResults checks that the sentences of a run name each read and each commit's
+// result that the invariants' checker has recorded, exactly once. It returns their number.
+func checkTransactionResults(t *testing.T, h *history, p *clientPlayer) (results int) {
+	var story string
+	for _, step := range h.Steps {
+		story += step.Outcome + " "
+	}
+	want := map[string]int{}
+	for _, txn := range p.transactions {
+		if txn.scripted { // the scene's first step has run it
+			continue
+		}
+		for _, read := range txn.reads {
+			want[fmt.Sprintf("reads %s = %s", read.key, read.value)]++
+		}
+		if txn.result != "" {
+			want[fmt.Sprintf("gets “%s” for “Commit”", txn.result)]++
+		}
+	}
+	for phrase, n := range want {
+		shared := regexp.MustCompile(regexp.QuoteMeta(phrase) + `[^.]*\. The same goes`)
+		assert.Equal(t, n, strings.Count(story, phrase)+len(shared.FindAllString(story, -1)), "%s in %s", phrase, story)
+		results += n
+	}
+	return results
 }
 
 var answerPattern = regexp.MustCompile(`gets “[^”]*” from store \d`)
@@ -148,11 +178,11 @@ func TestFigure8PassesItsMilestonesInOrder(t *testing.T) {
 }
 
 func TestLabelNamesTheReceiver(t *testing.T) {
-	assert.Contains(t, boardAfter(t, "2ac-forgotten-vote", ""), "<b>Vote request</b> to node 2 ")
+	assert.Contains(t, boardAfter(t, "2ac-forgotten-vote", ""), ">Vote request</b> to node 2 ")
 }
 
 func TestRefusedVoteSaysWhy(t *testing.T) {
-	const refusal = `<b>Vote refused</b> to node \d <small>term \d+: ([^<]*)`
+	const refusal = `>Vote refused</b> to node \d <small>term \d+: ([^<]*)`
 	for _, c := range []struct{ challenge, moves, want string }{
 		{"2ac-forgotten-vote", "deliver_3-1_Vote_1", "node 1 has voted for itself"},
 		{"2ac-forgotten-vote", "deliver_3-2_Vote_1", "node 2 has voted for node 1"},
@@ -178,4 +208,16 @@ func TestMessageKeepsItsSlotAndAReplyTakesTheFreeOne(t *testing.T) {
 func TestChosenOneOfTwoEqualMessagesLeavesItsSlot(t *testing.T) {
 	board := boardAfter(t, "2ac-forgotten-vote", "duplicate_3-1_Vote_1 drop_3-1_Vote_1")
 	assert.Equal(t, "2", find(t, board, `Vote request from node 3 to node 1"[^>]*--slot:(\d+)`))
+}
+
+func TestEachButtonHasAChineseLabel(t *testing.T) {
+	chinese, err := scene.ReadTranslation(os.DirFS(root), scene.Labels, "zh")
+	require.NoError(t, err)
+	englishButton := regexp.MustCompile(`<button[^>]*>[ -;=-~]+</button>`) // a message's button has tags inside
+	for _, player := range []string{"raft", "logs", "regions", "keys"} {
+		for _, start := range startsOf(t, player) {
+			start.Translation = chinese
+			require.Empty(t, englishButton.FindAllString(answer(start).HTML, -1))
+		}
+	}
 }

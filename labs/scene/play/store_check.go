@@ -144,8 +144,11 @@ func (p *storePlayer) checkRead(get *request) {
 			inPlace = min(inPlace, r.ended)
 		}
 	}
+	isStale := false
 	for _, r := range succeeded {
-		switch isNewer := r.value != get.value && inPlace < r.began && r.ended < get.began; {
+		isNewer := r.value != get.value && inPlace < r.began && r.ended < get.began
+		isStale = isStale || isNewer
+		switch {
 		case isNewer && r.isPut:
 			p.violate("linearizable-read", "store %d answers %s with %s, although %s=%s was acknowledged earlier",
 				get.Store.ID, get.text, get.value, r.key, r.value)
@@ -154,7 +157,7 @@ func (p *storePlayer) checkRead(get *request) {
 				get.Store.ID, get.text, get.value, r.Store.ID, r.value)
 		}
 	}
-	if len(p.found) == 0 {
+	if !isStale {
 		p.explainOverlap(get, succeeded)
 	}
 }

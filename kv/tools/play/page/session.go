@@ -15,7 +15,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
+	"unicode/utf8"
 
 	"tinykv/kv/tools/shell"
 )
@@ -118,14 +118,15 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 	n := min(len(p), maxOutputBytes-len(b.text))
 	b.text = append(b.text, p[:n]...)
 	if n < len(p) {
+		b.text = bytes.TrimRight(b.text, string(utf8.RuneError)) // the limit may have split a character
 		return n, fmt.Errorf("the page shows only the first %d KiB: use tinykv shell in a terminal", maxOutputBytes>>10)
 	}
 	return n, nil
 }
 
-// take returns the text, without a character that the limit has split, and empties the buffer.
+// take returns the text and empties the buffer.
 func (b *limitedBuffer) take() string {
-	text := strings.ToValidUTF8(string(b.text), "")
+	text := string(b.text)
 	b.text = nil
 	return text
 }

@@ -35,7 +35,7 @@ async function drawAccount(account) {
 // advice explains what the last look found. It may be out of date, so no button relies on it.
 function advice() {
   const locked = accounts.filter((a) => a.primary && a.lasting);
-  const isPrimary = (account) => account.primary === `primary ${keyOf(account)}`;
+  const isPrimary = (account) => [account.input.value, keyOf(account)].some((key) => account.primary === `primary ${key}`);
   if (disconnected) return "The cluster is not responding.";
   if (accounts.some((a) => a.error)) return "The records can't be read: see the error above.";
   if (locked.some(isPrimary)) return "The primary is locked, and stays so while its client lives. If that has died, the next transaction that it blocks rolls it back, after three seconds.";
