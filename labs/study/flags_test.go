@@ -158,6 +158,12 @@ func TestRateBeyondTheCapacityIsReported(t *testing.T) {
 	assert.Regexp(t, `ops/s +(9\d\d|10\d\d) +(39\d\d|4000) .* off overloaded\n`, output(t, r))
 }
 
+func TestOverloadedRowsFitTheTerminal(t *testing.T) {
+	out := output(t, parse(t, "reads", "loss 100%", "rate 5"))
+	assert.Contains(t, out, "overloaded")
+	checkFitsTerminal(t, out)
+}
+
 func TestOnlyArrivalsShowAnOutageInTheP99(t *testing.T) {
 	p99 := [2]string{string(P99), "off"}
 	assert.Less(t, figures(t, parse(t, "leadership-transfer", "clients 2"))[p99], 10.0)

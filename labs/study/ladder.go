@@ -156,9 +156,8 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 		bar := chart.Rung{Name: labels[i], Throughput: s.median(Throughput)}
 		mean := 0.0
 		for _, part := range parts {
-			value := s.median(Metric(part))
-			bar.Millis = append(bar.Millis, either(isMissing(value), 0, value)) // no request was answered
-			mean += value
+			bar.Millis = append(bar.Millis, s.median(Metric(part)))
+			mean += s.median(Metric(part))
 		}
 		bars = append(bars, bar)
 		values := slices.Concat([]float64{bar.Throughput, mean}, bar.Millis, []float64{s.median(Messages)})
@@ -168,6 +167,9 @@ func (l *lab) measureRungs(ctx context.Context, d ladder, w sim.Workload) (repor
 		if t, err = l.besideReference(t); err != nil {
 			return report{}, err
 		}
+	}
+	if slices.ContainsFunc(bars, func(bar chart.Rung) bool { return isMissing(bar.Millis[0]) }) {
+		return report{tables: []table{t}}, nil // a rung without a single answer has no bar
 	}
 	return report{tables: []table{t}, pictures: []*chart.Picture{chart.Ladder(title, t.Setting, parts, bars)}}, nil
 }

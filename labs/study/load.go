@@ -28,7 +28,7 @@ const (
 	slowRun         = 10 * time.Second
 	latenciesInARun = 15
 
-	maxArrivals     = 60_000
+	maxArrivals     = 50_000
 	maxArrivalBytes = 64 << 20
 	maxInFlight     = 4096
 )

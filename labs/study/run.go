@@ -104,7 +104,7 @@ func (l *lab) serve(ctx context.Context, w io.Writer) error {
 		errs = append(errs, all.writeCSV(w))
 	}
 	if l.SVG != "" && len(all.pictures) == 0 {
-		errs = append(errs, errors.New("this experiment has no picture: omit --svg"))
+		errs = append(errs, errors.New("these results have no picture: omit --svg"))
 	} else if l.SVG != "" {
 		errs = append(errs, l.save(l.SVG, chart.SVG(all.pictures...)))
 	}

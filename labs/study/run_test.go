@@ -211,7 +211,7 @@ func TestWrongRequestGetsTheValidChoices(t *testing.T) {
 		{"hibernation", request.Setting{Clients: 4}, "--clients doesn't apply: use --network, --disk"},
 		{"pre-vote", request.Setting{Clients: 64}, "at most 16 clients with a fault"},
 		{"pre-vote", request.Setting{Rate: 1000}, "a rate of at most 500"},
-		{"pipelining", request.Setting{Rate: 200_000}, "a rate of at most 190476"},
+		{"pipelining", request.Setting{Rate: 200_000}, "a rate of at most 158730"},
 		{"pipelining", request.Setting{SlowFollower: 1, SlowFollowers: 3}, "3 stores have only 2 followers"},
 		{"pipelining", request.Setting{SlowFollower: 200 * time.Millisecond}, "add up to at most 200ms"},
 		{"batched-apply", request.Setting{Window: 4, Without: []string{"pipeline"}}, "either --window or --without"},

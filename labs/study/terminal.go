@@ -49,7 +49,8 @@ func (t terminal) table(tab *table) string {
 		for i := 1; i < notes; i++ {
 			line += fmt.Sprintf("  %*s", widths[i], row[i])
 		}
-		line = strings.TrimRight(line+"  "+row[notes], " ")
+		fits := screen.Width(line+"  "+row[notes]) <= screen.DefaultColumns || row[notes] == ""
+		line = strings.TrimRight(line+either(fits, "  ", "\n    ^ ")+row[notes], " ")
 		switch {
 		case line == "":
 			continue
