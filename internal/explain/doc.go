@@ -16,6 +16,9 @@
 //  4. The same program fails the same way on every run, so tests iterate over tables with InOrder.
 //  5. A failure says that a rule is broken only if the check knows it is. Otherwise it begins with
 //     "A step fails in a test of INV-1a.3".
+//  6. A failure cites a rule only if the check that failed is about that rule. A wrong rule sends
+//     the reader to the wrong code, so a test's setup and a check of a mere detail cite none.
+//  7. The steps of a failure are in the order in which they happened.
 //
 // Generate runs a test on random cases and shrinks a failure to a few steps. One case in twenty is
 // large (large.go). Fuzz runs the same test under go test -fuzz.

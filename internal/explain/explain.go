@@ -5,6 +5,7 @@ package explain
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"unicode"
@@ -17,6 +18,22 @@ import (
 type Rule struct {
 	ID   string // "INV-1a.3"
 	Says string // the rule, without the final full stop
+}
+
+// NoRule is for a check that isn't about any rule, such as a test's setup or a detail of a
+// contract. Its failures cite nothing.
+var NoRule Rule
+
+// Find returns the first of the rules with the given ids, such as "2aa.2 2ac.5", or NoRule.
+// A check that several stages share passes the rules of the stage under test, and the ids of the
+// rules that its failure proves to be broken.
+func Find(rules []Rule, ids string) Rule {
+	for id := range strings.FieldsSeq(ids) {
+		if i := slices.IndexFunc(rules, func(r Rule) bool { return r.ID[len("INV-"):] == id }); i >= 0 {
+			return rules[i]
+		}
+	}
+	return NoRule
 }
 
 // Broken fails the test because the rule doesn't hold. Only a check that has directly observed the
@@ -50,6 +67,9 @@ func (r Rule) Message(did, want, got string, notes ...string) string {
 
 // Headline returns the first line of Message.
 func (r Rule) Headline() string {
+	if r == NoRule {
+		return "The code does not do what the contracts say."
+	}
 	return fmt.Sprintf("A step fails in a test of %s: %s.", r.ID, r.Says)
 }
 

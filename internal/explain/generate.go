@@ -105,24 +105,6 @@ func Cases(n int) int {
 	return n
 }
 
-// Cite fails a check shared by several stages. rules holds the rules for the stage under test. ids
-// lists the rules from all stages that require the check, such as "2aa.2 2ac.5". The failure names
-// the first of these ids that appears in rules. It doesn't say that a rule is broken, because a
-// model sees only that the code deviates from the contracts.
-func Cite(t testing.TB, rules []Rule, ids, did, want, got string) {
-	t.Helper()
-	for id := range strings.FieldsSeq(ids) {
-		if i := slices.IndexFunc(rules, func(r Rule) bool { return r.ID == "INV-"+id }); i >= 0 {
-			rules[i].Failed(t, did, want, got)
-		}
-	}
-	note := ""
-	if ids != "" {
-		note = "the handouts have related rules: INV-" + strings.ReplaceAll(ids, " ", ", INV-")
-	}
-	t.Fatal(message("The code does not do what the contracts say.", did, want, got, note))
-}
-
 // report cuts the middle out of a long failure and adds the replay command.
 func report(failure string, t testing.TB, stage string, seed uint64) string {
 	lines := strings.Split(strings.TrimSpace(failure), "\n")

@@ -144,13 +144,13 @@ func TestFailureNamesOnlyARuleThatItIsAbout(t *testing.T) {
 		require.True(t, c.fails(test))
 		return c.failure
 	}
-	citesOwnRule := func(c *Case) { Cite(c, rules, "2aa.7 2ab.1", "", "", "") }
-	citesOtherStage := func(c *Case) { Cite(c, rules, "2aa.7", "", "", "") }
+	citesOwnRule := func(c *Case) { Find(rules, "2aa.7 2ab.1").Failed(c, "", "", "") }
+	citesOtherStage := func(c *Case) { Find(rules, "2aa.7").Failed(c, "", "", "") }
 	isInterrupted := func(c *Case) { rules[0].Interrupted(c, "It hangs", "", "", "") }
 	callFails := func(c *Case) { (&History{T: c, Rule: rules[0]}).Must("Open", io.EOF) }
 
 	require.Contains(t, failure(citesOwnRule), "A step fails in a test of INV-2ab.1")
-	require.NotContains(t, failure(citesOtherStage), "INV-2ab")
+	require.NotContains(t, failure(citesOtherStage), "INV-")
 	require.NotContains(t, failure(isInterrupted), "INV-2ab")
 	require.NotContains(t, failure(callFails), "INV-2ab")
 }

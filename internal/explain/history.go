@@ -30,8 +30,18 @@ func (h *History) Logf(format string, args ...any) {
 // Steps returns the number of recorded steps.
 func (h *History) Steps() int { return len(h.list) }
 
+// LastStep returns the latest recorded step. There must be one.
+func (h *History) LastStep() string { return h.list[len(h.list)-1] }
+
 // ForgetSteps removes all but the first n steps.
 func (h *History) ForgetSteps(n int) { h.list = h.list[:n] }
+
+// Citing returns a copy of the history for one check that is about another rule than its test.
+func (h *History) Citing(rule Rule) *History {
+	other := *h
+	other.Rule = rule
+	return &other
+}
 
 // Check does nothing if ok is true. Otherwise it ends the test, naming h.Rule as its subject. want
 // describes what should be true; format and args describe what is true instead.

@@ -71,8 +71,10 @@ func (suite Suite) TestBatchCanBeWrittenAgain(t *testing.T) {
 	s.WantPairs(engine.Default, "", "", Pair{"b", "2"}, Pair{"d", "4"})
 	s.WantPairs(engine.Lock, "", "", Pair{"a", "5"})
 	s.Close()
+	h.Rule = SnapshotImmutable
 	kept.WantPairs(engine.Default, "", "", Pair{"a", "1"}, Pair{"b", "2"}, Pair{"d", "4"})
 	kept.Close()
+	h.Rule = BytesOwned
 
 	h.Step("b.Reset()")
 	b.Reset()

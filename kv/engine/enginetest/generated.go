@@ -45,7 +45,7 @@ func (suite Suite) histories(t testing.TB) func(*explain.Case) {
 		if count%historiesPerEngine == 0 {
 			shared.replaceEngine(c.TB, fmt.Sprint("db", count))
 		}
-		h := &Harness{Engine: shared.Engine, Rule: ErrorsNamed, t: c, suite: suite}
+		h := &Harness{Engine: shared.Engine, t: c, suite: suite}
 		g := &generator{Harness: h, c: c, model: Model{}}
 		g.run()
 	}
@@ -197,7 +197,7 @@ func (g *generator) write() {
 			ops = append(ops, DeleteRange(cf, g.bound(), g.bound()))
 		}
 	}
-	g.Rule = ErrorsNamed
+	g.Rule = explain.NoRule
 	g.writes++
 	if g.writes%syncEvery == 0 {
 		g.WriteSynced(ops...)

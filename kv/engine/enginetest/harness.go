@@ -104,7 +104,7 @@ func (h *Harness) closeAtEnd(step string, closeIt func() error) {
 	select {
 	case err := <-inBackground(closeIt):
 		if err != nil {
-			h.t.Error(h.Rule.Message(h.lastSteps(), "no error", explain.Error(err)))
+			h.t.Error(explain.NoRule.Message(h.lastSteps(), "no error", explain.Error(err)))
 		}
 	case <-time.After(h.suite.waitTimeout()):
 		got := fmt.Sprintf("it is still blocked after %v", h.suite.waitTimeout())
@@ -165,6 +165,7 @@ func (h *Harness) WantError(got, want error) {
 func (h *Harness) wantNoError(err error) {
 	h.t.Helper()
 	if err != nil {
+		h.Rule = explain.NoRule
 		h.Fail("no error", explain.Error(err))
 	}
 }
@@ -173,6 +174,7 @@ func (h *Harness) wantNoError(err error) {
 func (h *Harness) Write(ops ...engine.Op) {
 	h.t.Helper()
 	if err := h.TryWrite(engine.Buffered, ops...); err != nil {
+		h.Rule = explain.NoRule
 		h.Fail("no error: the batch is valid", explain.Error(err))
 	}
 }

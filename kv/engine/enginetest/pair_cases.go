@@ -130,6 +130,7 @@ func (suite Suite) TestIteratorStaysInItsColumnFamily(t *testing.T) {
 		s = h.Snapshot()
 		s.WantPairs(cf, "", "", Pair{"\x00", "l"}, Pair{"n", "m"}, Pair{"\xff\xff\xff\xff", "h"})
 		w = s.Iterator(cf, "", "")
+		h.Rule = IteratorPosition
 		w.WantPair(w.Last(), "\xff\xff\xff\xff", "h")
 		w.WantNoPair(w.Next())
 		w.WantPair(w.Prev(), "\xff\xff\xff\xff", "h")
@@ -162,7 +163,9 @@ func (suite Suite) TestKeysAreArbitraryBytes(t *testing.T) {
 	sortPairs(all)
 	s := h.Snapshot()
 	for _, cf := range engine.CFs {
+		h.Rule = IteratorComplete
 		s.WantPairs(cf, "", "", all...)
+		h.Rule = ReadsNewest
 		for _, p := range all {
 			s.WantValue(cf, p.Key, p.Value)
 		}

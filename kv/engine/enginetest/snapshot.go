@@ -68,6 +68,7 @@ func (s *Snapshot) WantMissing(cf engine.CF, key string) {
 	s.h.t.Helper()
 	got, err := s.Get(cf, key)
 	if !errors.Is(err, engine.ErrNotFound) {
+		s.h.Rule = ReadsNewest
 		s.h.Fail("an error matching engine.ErrNotFound", explain.Value(got, err))
 	}
 }

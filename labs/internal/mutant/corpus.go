@@ -39,6 +39,10 @@ type Entry struct {
 	Why         string         `toml:"why"`         // variants only: why it is correct
 	Variant     string         `toml:"variant"`     // mutants only: the variant it changes; "" means the reference
 	Edits       []overlay.Edit `toml:"edit"`
+
+	// Cites, for mutants only, maps a test to the id of the rule that its failure must cite, or to
+	// "" if the failure must cite none.
+	Cites map[string]string `toml:"cites"`
 }
 
 // entryName matches a name in snake case, such as batch_in_pieces.
@@ -81,6 +85,11 @@ func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, er
 		e.Kind, e.Stage = kind, stage.ID
 		if problem := e.check(); problem != "" {
 			return nil, fmt.Errorf("%s: %s %d, %q: %s", name, kind.noun, i+1, e.Name, problem)
+		}
+		for test := range e.Cites {
+			if !slices.ContainsFunc(stage.Tests, func(t course.Test) bool { return t.Name == test }) {
+				return nil, fmt.Errorf("%s: %s: the stage has no test %s", name, e.Name, test)
+			}
 		}
 		if seen[e.Name] {
 			return nil, fmt.Errorf("%s: two entries are named %q", name, e.Name)

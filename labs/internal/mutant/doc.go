@@ -16,6 +16,7 @@
 //	survives = "why no test can kill it"     # optional
 //	arbitrary = true                         # optional: nobody makes this mistake; see Huntable
 //	variant = "sorted_batch"                 # optional: the edits change this variant
+//	cites = { TestEncodeKey = "INV-1a.3" }   # optional: the rule in a test's failure; "" for none
 //	  [[mutant.edit]]
 //	  file = "kv/engine/badger/commit.go"
 //	  old = '''text that occurs exactly once in the file'''

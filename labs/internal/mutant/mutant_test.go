@@ -116,6 +116,19 @@ func TestFailingReferenceIsAnError(t *testing.T) {
 	assert.ErrorContains(t, err, "the reference fails Test")
 }
 
+func TestFailureMustCiteTheEntrysRule(t *testing.T) {
+	var entries []mutant.Entry
+	for _, rule := range []string{"", "INV-9a.1"} { // the tree's tests cite no rule
+		entries = append(entries, mutant.Entry{Kind: mutant.Mutants, Cites: map[string]string{"TestNone": rule},
+			Edits: []overlay.Edit{{File: "largest/largest.go", Old: "return largest", New: "return largest + 1"}}})
+	}
+	results, err := mutant.Run(t.Context(), mutant.Options{Root: layOut(t), Stage: stage, Entries: entries})
+	require.NoError(t, err)
+	assert.Equal(t, mutant.Killed, results[0].Status)
+	assert.Equal(t, mutant.Miscited, results[1].Status)
+	assert.Contains(t, results[1].Message, "TestNone must fail and cite INV-9a.1")
+}
+
 // The mutant fails both tests. The second test runs only with Options.All.
 func TestAllRunsEveryTest(t *testing.T) {
 	root := layOut(t)

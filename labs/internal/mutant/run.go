@@ -3,8 +3,10 @@
 package mutant
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -25,6 +27,7 @@ const (
 	Accepted Status = "accepted" // a variant passes all tests
 	Rejected Status = "rejected" // a variant fails a test
 	Unstable Status = "unstable" // a test passes in some runs and fails in others
+	Miscited Status = "miscited" // a mutant is killed, but a failure doesn't cite the rule in Entry.Cites
 	Broken   Status = "broken"   // an edit does not apply, or the result does not compile
 	NotRun   Status = "not run"  // interrupted, or the machine is at fault
 )
@@ -235,7 +238,29 @@ func (r *run) entry(ctx context.Context, i int) error {
 		tests = own
 	}
 	r.test(ctx, tests, result)
+	if result.Status == Killed {
+		r.checkCitations(ctx, tests, result)
+	}
 	return nil
+}
+
+var ruleID = regexp.MustCompile(`INV-\w+\.\d+`)
+
+// checkCitations runs the tests in Entry.Cites. Each must fail and cite the rule given there.
+func (r *run) checkCitations(ctx context.Context, tests *grade.Tests, result *Result) {
+	for _, t := range r.Stage.Tests {
+		want, isListed := result.Entry.Cites[t.Name]
+		if !isListed {
+			continue
+		}
+		got := tests.Run(ctx, t)
+		isRight := got.Outcome != grade.Passed && ruleID.FindString(got.Message) == want
+		if !isRight && got.Outcome != grade.NotRun {
+			result.Status, result.Test = Miscited, t.Name
+			result.Message = fmt.Sprintf("%s must fail and cite %s:\n%s", t.Name, cmp.Or(want, "no rule"), got.Message)
+			return
+		}
+	}
 }
 
 // test runs the stage's tests until one fails. If All is set, it runs every test.

@@ -84,6 +84,8 @@ func explain(r Result) string {
 		return fmt.Sprintf("✗ %s did not finish running:\n%s", name, indent(r.Message))
 	case r.Status == Unstable:
 		return fmt.Sprintf("✗ %s doesn't get the same points in every run:\n%s", name, indent(r.Message))
+	case r.Status == Miscited:
+		return fmt.Sprintf("✗ %s gets a misleading report:\n%s", name, indent(r.Message))
 	case r.Status == Broken:
 		return fmt.Sprintf("✗ %s is broken: fix its edits:\n%s", name, indent(r.Message))
 	}
@@ -117,7 +119,7 @@ func Score(results []Result) string {
 	} else {
 		parts = append(parts, fmt.Sprintf("%d of %d mutants killed", count[Killed], len(results)-excused))
 	}
-	for _, v := range []Status{Survived, Rejected, Unstable, Broken, NotRun} {
+	for _, v := range []Status{Survived, Rejected, Unstable, Miscited, Broken, NotRun} {
 		if count[v] > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", count[v], v))
 		}

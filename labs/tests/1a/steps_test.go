@@ -34,7 +34,7 @@ func TestEncodeKey(t *testing.T) {
 
 			// The result is a prefix followed by the key.
 			if len(encoded) <= len(key) || !bytes.HasSuffix(encoded, []byte(key)) {
-				enginetest.FamiliesIndependent.Failed(t, call, fmt.Sprintf("the prefix for %v, then %q", cf, key),
+				explain.NoRule.Failed(t, call, fmt.Sprintf("the prefix for %v, then %q", cf, key),
 					explain.Bytes(encoded))
 			}
 
@@ -117,7 +117,7 @@ func wantStored(t *testing.T, h *enginetest.Harness, cf engine.CF, key string, w
 }
 
 func TestWriteStoresPairs(t *testing.T) {
-	h := suite.Begin(t, enginetest.BatchInOrder)
+	h := suite.Begin(t, explain.NoRule)
 	h.Write(enginetest.Put(engine.Lock, "a", "1"), enginetest.Put(engine.Lock, "b", "2"))
 	const stored, missing = true, false
 	wantStored(t, h, engine.Lock, "a", stored)

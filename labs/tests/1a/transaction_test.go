@@ -57,7 +57,7 @@ func TestLargeDeleteRange(t *testing.T) {
 // Badger keeps every version that an open transaction may read. The effect is only visible after
 // many compactions, so the test inspects the transaction itself.
 func TestClosedSnapshotDiscardsItsTransaction(t *testing.T) {
-	h := suite.Begin(t, enginetest.SnapshotHoldsEngine)
+	h := suite.Begin(t, explain.NoRule)
 	s := h.Snapshot()
 	// The field snapshot.txn.raw is unexported, so reading it requires reflection.
 	snapshot := reflect.ValueOf(s.Raw).Elem()

@@ -47,6 +47,7 @@ func TestExpiredPairsAreNotFound(t *testing.T) {
 		h.withSnapshot(func(snap engine.Snapshot) { checkLiveKeys(h, snap, c.second, c.live) })
 	}
 	h.withSnapshot(func(snap engine.Snapshot) { checkRemainingTimes(h, snap) })
+	h.rule = explain.NoRule
 	h.withSnapshot(func(snap engine.Snapshot) { checkSwapsOfExpiredPairs(h, snap) })
 }
 
@@ -257,6 +258,7 @@ func TestTTL(t *testing.T) {
 	h.requireOK(failed)
 	h.requirePairs([]pair{l, m}, got)
 
+	h.rule = explain.NoRule
 	checkSwapsWithTTL(h)
 	h.requireAllClosed()
 }

@@ -186,9 +186,9 @@ func (g *generator) injectFault() {
 }
 
 // succeeded runs the checks common to all requests and reports whether the request succeeded. A
-// request must fail if and only if it is invalid or the storage failed. succeeded sets g.rule to
-// rule, so that the caller's checks on the result cite that rule.
-func (g *generator) succeeded(f failure, rule explain.Rule) bool {
+// request must fail if and only if it is invalid or the storage failed. Afterwards, a failure cites
+// no rule until the caller sets one.
+func (g *generator) succeeded(f failure) bool {
 	count, _ := g.store.counted()
 	check := func(rule explain.Rule, ok bool, want string, got any) {
 		g.rule = rule
@@ -206,12 +206,12 @@ func (g *generator) succeeded(f failure, rule explain.Rule) bool {
 		check(reported, f.any(), "an error", f)
 	}
 	if !g.invalid && !storageFailed {
-		check(rule, !f.any(), "no error", f)
+		check(explain.NoRule, !f.any(), "no error", f)
 	}
 	check(oneSnapshot, count.snapshots <= 1, "at most 1 snapshot", count.snapshots)
 	check(oneBatch, count.writes <= 1, "at most 1 write", count.writes)
 	g.requireAllClosed()
-	g.rule = rule
+	g.rule = explain.NoRule
 	return !f.any()
 }
 
@@ -221,7 +221,7 @@ func (g *generator) put() {
 	ttl := g.timeToLive()
 	g.step("RawPut(%s%s, %s, ttl %d)", inCF(g.cf), q(key), q(value), ttl)
 	r, err := g.kv.RawPut(g.ctx(), &kvrpcpb.RawPutRequest{Cf: g.cf, Key: []byte(key), Value: []byte(value), Ttl: ttl})
-	if g.succeeded(failureOf(r, err), roundTrip) {
+	if g.succeeded(failureOf(r, err)) {
 		g.set(key, value, ttl)
 	}
 }
@@ -253,7 +253,7 @@ func (g *generator) batchPut() {
 
 	g.step("RawBatchPut(%s%s, ttls %v)", inCF(g.cf), list(plain(request.Pairs)), request.Ttls)
 	r, err := g.kv.RawBatchPut(g.ctx(), request)
-	if !g.succeeded(failureOf(r, err), oneBatch) {
+	if !g.succeeded(failureOf(r, err)) {
 		return
 	}
 	ttls := request.Ttls
@@ -276,7 +276,7 @@ func (g *generator) delete() {
 func (g *generator) deleteRange() {
 	lower, upper := g.bounds()
 	f := g.tryDeleteRange(g.cf, lower, upper)
-	if g.succeeded(f, roundTrip) {
+	if g.succeeded(f) {
 		maps.DeleteFunc(g.model[g.cf], func(key string, _ entry) bool { return inRange(key, lower, upper) })
 	}
 }
@@ -284,7 +284,7 @@ func (g *generator) deleteRange() {
 func (g *generator) batchDelete() {
 	keys := g.keys()
 	f := g.tryBatchDelete(g.cf, keys...)
-	if g.succeeded(f, roundTrip) {
+	if g.succeeded(f) {
 		for _, key := range keys {
 			delete(g.model[g.cf], key)
 		}
@@ -300,10 +300,11 @@ func (g *generator) get() {
 	key := g.key()
 	want, has := g.live(key)
 	got, found, f := g.harness.get(g.cf, key)
-	if !g.succeeded(f, roundTrip) {
+	if !g.succeeded(f) {
 		return
 	}
 	if got != want.value || found != has {
+		g.rule = roundTrip
 		g.fail(describe(want.value, has, f), describe(got, found, f))
 	}
 }
@@ -314,7 +315,7 @@ func (g *generator) ttl() {
 	want := uint64(max(0, e.expires-g.clockOffset.Load())) // 0 if the pair is missing or never expires
 	g.step("RawGetKeyTTL(%s%s)", inCF(g.cf), q(key))
 	r, err := g.kv.RawGetKeyTTL(g.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Cf: g.cf, Key: []byte(key)})
-	if !g.succeeded(failureOf(r, err), expires) {
+	if !g.succeeded(failureOf(r, err)) {
 		return
 	}
 	found := !r.GetNotFound()
@@ -333,7 +334,8 @@ func (g *generator) batchGet() {
 		}
 	}
 	got, f := g.harness.batchGet(g.cf, keys...)
-	if g.succeeded(f, roundTrip) {
+	if g.succeeded(f) {
+		g.rule = roundTrip
 		g.requirePairs(want, got)
 	}
 }
@@ -387,9 +389,10 @@ func (g *generator) scan() {
 
 	want, visited := g.pairs(s)
 	got, f := g.harness.scan(s)
-	if !g.succeeded(f, exactScan) {
+	if !g.succeeded(f) {
 		return
 	}
+	g.rule = exactScan
 	g.requirePairs(want, got)
 	if count, _ := g.store.counted(); count.moves > visited {
 		g.rule = cheap
@@ -422,7 +425,7 @@ func (g *generator) checkSwap(s swap) {
 	// q truncates long values in the strings below, so the values are also compared in full.
 	const text = "succeed %v, previous_not_exist %v, previous_value %s"
 	r, f := g.harness.swap(s)
-	if !g.succeeded(f, atomicSwap) {
+	if !g.succeeded(f) {
 		return
 	}
 	want := fmt.Sprintf(text, holds, !has, q(e.value))

@@ -200,6 +200,7 @@ func (h *harness) ctx() context.Context {
 func (h *harness) requireOK(f failure) {
 	h.t.Helper()
 	if f.any() {
+		h.rule = explain.NoRule
 		h.fail("no error", f.String())
 	}
 }

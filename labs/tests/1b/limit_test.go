@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raw"
 	"tinykv/proto/kvrpcpb"
@@ -32,7 +33,7 @@ func untilDone(ctx context.Context) error {
 // TestRequestsEndWithTheirContext sends requests with a 20 ms deadline to a storage that takes
 // longer than that.
 func TestRequestsEndWithTheirContext(t *testing.T) {
-	h := newHarness(t, reported)
+	h := newHarness(t, explain.NoRule)
 	rc := &kvrpcpb.Context{MaxExecutionDurationMs: 20}
 	get := call{`RawGet("k")`, rawGet(&kvrpcpb.RawGetRequest{Context: rc, Key: []byte("k")})}
 	scan := call{`RawScan(limit 5000)`, func(h *harness) (anyResponse, error) {
@@ -234,6 +235,7 @@ func TestResultSizeLimit(t *testing.T) {
 			check("raw.Scan", n, pairs, err)
 		}
 		h.step("raw.Scan, keys only")
+		h.rule = explain.NoRule
 		pairs, err := raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: most + 1, KeyOnly: true}, now)
 		if err != nil || len(pairs) != most+1 {
 			h.fail(fmt.Sprintf("%d pairs: values that are not returned don't count toward the size", most+1),

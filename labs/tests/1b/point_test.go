@@ -46,7 +46,9 @@ func TestMissingKeyIsNotAnEmptyValue(t *testing.T) {
 	got, failed := h.batchGet("", "missing", "a", "also missing")
 	h.requireOK(failed)
 	h.requirePairs([]pair{{"a", ""}}, got)
+	h.rule = exactScan
 	h.requireScan(query{limit: 10}, pair{"a", ""})
+	h.rule = notEmpty
 	h.requireOK(h.tryBatchPut("", pair{"b", ""}, pair{"c", "3"}))
 	h.requireValue("", "b", "")
 	h.del("a")
@@ -54,6 +56,7 @@ func TestMissingKeyIsNotAnEmptyValue(t *testing.T) {
 	got, failed = h.batchGet("", "a", "b", "c")
 	h.requireOK(failed)
 	h.requirePairs([]pair{{"b", ""}, {"c", "3"}}, got)
+	h.rule = exactScan
 	h.requireScan(query{limit: 10}, pair{"b", ""}, pair{"c", "3"})
 	h.requireScan(query{limit: 10, reverse: true}, pair{"c", "3"}, pair{"b", ""})
 }
@@ -115,7 +118,7 @@ func TestColumnFamilies(t *testing.T) {
 }
 
 func TestBatchGetKeepsRequestOrder(t *testing.T) {
-	h := newHarness(t, roundTrip)
+	h := newHarness(t, explain.NoRule)
 	h.batchPut(pair{"a", "1"}, pair{"b", "2"}, pair{"c", "3"}, pair{"d", "4"})
 	h.store.reset()
 	for _, c := range []struct {
@@ -169,16 +172,16 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 		check := func(n int, got []pair, failed failure) {
 			t.Helper()
 			h.requireOK(failed)
-			complete := len(got) == n
+			if len(got) != n {
+				h.rule = explain.NoRule
+				h.fail(fmt.Sprint(n, " pairs"), list(got))
+			}
 			for _, p := range got {
-				if !complete || p.v != got[0].v {
+				if p.v != got[0].v {
 					h.fail("the same number in all "+fmt.Sprint(n)+" keys: each batch sets all of them to one number",
 						list(got),
 						"during the request, another client wrote a new number to all keys before each "+hook)
 				}
-			}
-			if !complete { // the loop doesn't catch an empty result
-				h.fail(fmt.Sprint(n, " pairs"), list(got))
 			}
 		}
 		got, failed := h.batchGet("", keys...)

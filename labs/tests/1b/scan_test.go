@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/raw"
 	"tinykv/proto/kvrpcpb"
 )
@@ -104,6 +105,7 @@ func TestScanLimit(t *testing.T) {
 
 func TestScanKeysOnly(t *testing.T) {
 	h := newScanHarness(t)
+	h.rule = explain.NoRule
 	for _, reverse := range []bool{false, true} {
 		want := []pair{{"b", ""}, {"d", ""}, {"f", ""}, {"h", ""}}
 		if reverse {

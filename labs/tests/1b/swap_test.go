@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raw"
 	"tinykv/proto/kvrpcpb"
@@ -39,7 +40,7 @@ func TestCompareAndSwap(t *testing.T) {
 		{"old", swap{previous: "old ", value: "new"}, false},
 		{"old", swap{previous: "", value: "new"}, false},
 	} {
-		h := newHarness(t, atomicSwap)
+		h := newHarness(t, explain.NoRule)
 		if c.present != missing {
 			h.put("k", c.present)
 		}
@@ -357,6 +358,7 @@ func checkSweepAfterRewrite(h *harness) {
 		h.fail("0 pairs deleted, no error", fmt.Sprintf("%d pairs, error %v", removed, err))
 	}
 	if n, _ := h.store.counted(); n.writes > 0 {
+		h.rule = explain.NoRule
 		h.fail("an empty batch is not written: each Write costs a disk sync",
 			fmt.Sprintf("%d calls to Write", n.writes))
 	}

@@ -147,7 +147,7 @@ func TestWritesAreAtomicAcrossACrash(t *testing.T) {
 
 // A request's Context identifies its region. The service must pass it to every storage call.
 func TestRequestContextReachesStorage(t *testing.T) {
-	h := newHarness(t, reported)
+	h := newHarness(t, explain.NoRule)
 	rc := &kvrpcpb.Context{RegionId: 7, Term: 3}
 	calls := map[string]func() (anyResponse, error){
 		"RawGet": func() (anyResponse, error) {

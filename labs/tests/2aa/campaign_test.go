@@ -12,6 +12,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/raft"
 )
 
@@ -43,7 +44,7 @@ func TestCandidateRequestsVotesFromAllVoters(t *testing.T) {
 		}
 	}
 	if got := find(ms, raft.MsgVote, 1, 4); len(got) > 0 {
-		c.Broken("no request to itself or to learner 4", format(got))
+		c.Citing(explain.NoRule).Broken("no request to itself or to learner 4", format(got))
 	}
 }
 
@@ -113,7 +114,7 @@ func TestGrantedPreVoteLeavesVoteFree(t *testing.T) {
 // one below the requested term. Staying silent doesn't count as rejecting, because a response also
 // carries the commit index (see raft/election_commit.go).
 func TestRejectedPreVoteCarriesTerm(t *testing.T) {
-	c := newCluster(t, terms)
+	c := newCluster(t, explain.NoRule)
 	disk := logOf(votersUpTo(3), 1, 1)
 	disk.SetHardState(raft.HardState{Term: 6})
 	n := c.Start(1, disk)
@@ -153,7 +154,8 @@ func TestPreVotesForOtherTermsAreIgnored(t *testing.T) {
 	n.Receive(raft.Message{Type: raft.MsgPreVoteResp, From: 2, Term: 9},
 		raft.Message{Type: raft.MsgPreVoteResp, From: 3, Term: 9})
 	if n.Role() != raft.StatePreCandidate || n.Term() != 0 {
-		c.Broken("pre-votes for term 9 don't count for a node that requests them for term 1", n.Describe())
+		c.Citing(explain.NoRule).Broken("pre-votes for term 9 don't count for a node that requests them for term 1",
+			n.Describe())
 	}
 
 	// A duplicate pre-vote counts only once.
@@ -199,6 +201,9 @@ func TestQuorumOfVotesElectsLeader(t *testing.T) {
 					want = raft.StateFollower
 				}
 				if n.Role() != want {
+					if !n.IsLeader() {
+						c.Rule = explain.NoRule // the rule only says when a node must not lead
+					}
 					c.Broken(fmt.Sprintf("with %d of %d votes granted and %d refused: %v",
 						granted, size, refused, want),
 						n.Describe())

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
@@ -24,7 +25,7 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 	ms := n.Receive(voteResp(3, 2, yes))
 	n.MustBe(raft.StateLeader, 2)
 	if n.Lead() != 1 {
-		c.Broken("a leader that reports itself as the leader", n.Describe())
+		c.Citing(explain.NoRule).Broken("a leader that reports itself as the leader", n.Describe())
 	}
 
 	const maxBytes = 1 << 20
@@ -185,12 +186,10 @@ func TestNodeInHigherTermRejoins(t *testing.T) {
 // rules maps each invariant checked by the simulator in package rafttest to the handout rule that a
 // failure cites.
 var rules = map[string]string{
-	"election-safety":      oneLeader.Headline(),
-	"monotone":             terms.Headline(),
-	"persist-before-send":  oneVote.Headline(),
-	"leader-completeness":  upToDate.Headline(),
-	"state-machine-safety": upToDate.Headline(),
-	"liveness":             liveness.Headline(),
+	"election-safety":     oneLeader.Headline(),
+	"monotone":            terms.Headline(),
+	"persist-before-send": oneVote.Headline(),
+	"liveness":            liveness.Headline(),
 }
 
 // Delay, loss, duplication, partitions, crashes and restarts.

@@ -169,7 +169,7 @@ func TestLeaderDoesNotCampaign(t *testing.T) {
 }
 
 func TestGrantedPreVoteKeepsElectionTimer(t *testing.T) {
-	c := newCluster(t, preVote)
+	c := newCluster(t, timeouts)
 	n := c.StartEmpty(1, votersUpTo(3))
 	for range 19 {
 		if len(find(n.TickN(1), raft.MsgPreVote)) > 0 {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/raft"
 )
 
@@ -33,6 +34,9 @@ func TestOneVotePerTerm(t *testing.T) {
 		{2, 1, false, "term 1 is over"},
 	} {
 		if got := grantsVote(n, raft.Message{Type: raft.MsgVote, From: ask.from, Term: ask.term}); got != ask.want {
+			if ask.want && ask.term == 2 {
+				c.Rule = upToDate // the first candidate of a term gets the vote
+			}
 			c.Broken(fmt.Sprintf("granted: %v, because %s", ask.want, ask.why), fmt.Sprintf("granted: %v", got))
 		}
 	}
@@ -224,7 +228,7 @@ func startInRole(c *cluster, role raft.StateType) *node {
 // Only a higher term deposes a leader.
 func TestVoteRequestOfSameTermDoesNotDeposeLeader(t *testing.T) {
 	for _, opts := range [][]option{nil, {noPreVote, noCheckQuorum}} {
-		c := newCluster(t, stepDown).StartAll(votersUpTo(3), opts...)
+		c := newCluster(t, explain.NoRule).StartAll(votersUpTo(3), opts...)
 		n := c.Elect(1)
 		if grantsVote(n, raft.Message{Type: raft.MsgVote, From: 2, Term: 1, Index: 9, LogTerm: 1}) {
 			c.Broken("the leader of term 1 grants no votes in that term", "granted")
@@ -283,7 +287,7 @@ func TestNoVoteWhileLeaderIsAlive(t *testing.T) {
 }
 
 func TestVotesAfterLeaderFallsSilent(t *testing.T) {
-	c := newCluster(t, stickiness)
+	c := newCluster(t, liveness)
 	for _, kind := range []raft.MessageType{raft.MsgPreVote, raft.MsgVote} {
 		// The node is a learner so that it won't start its own campaign during the 20 ticks.
 		n := c.Start(4, logOf(raft.ConfState{Voters: voters(3), Learners: []uint64{4}}))

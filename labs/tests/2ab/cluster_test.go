@@ -141,12 +141,10 @@ func TestUncommittedEntriesOfDeposedLeaderAreReplaced(t *testing.T) {
 // rules maps each invariant checked by the simulator in package rafttest to the handout rule that a
 // failure cites.
 var rules = map[string]string{
-	"log-matching":         matching.Headline(),
 	"state-machine-safety": safety.Headline(),
 	"leader-completeness":  safety.Headline(),
 	"durable-quorum":       quorum.Headline(),
 	"monotone":             followerCommit.Headline(),
-	"persist-before-send":  ackedPrefix.Headline(),
 	"liveness":             liveness.Headline(),
 }
 

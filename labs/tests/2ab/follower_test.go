@@ -376,7 +376,7 @@ func TestRejectionRepeatsRound(t *testing.T) {
 // still acknowledge the append, because a rejection would make the leader try an even earlier
 // entry.
 func TestAppendBeforeCompactedEntriesIsAcknowledged(t *testing.T) {
-	c := newCluster(t, ackedPrefix)
+	c := newCluster(t, matching)
 	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1)
 	compactUpTo(t, disk, 4)
 	n := c.Start(1, disk)

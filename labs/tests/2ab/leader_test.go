@@ -25,7 +25,7 @@ import (
 
 // The leader appends proposals and sends them to all followers (§5.3).
 func TestLeaderReplicatesProposals(t *testing.T) {
-	c := newCluster(t, appendOnly)
+	c := newCluster(t, explain.NoRule)
 	n, _ := leader(c, 3, []uint64{1, 1})
 	n.Receive(ack(2, 2, 3), ack(3, 2, 3))
 	n.MustPropose("a")
@@ -168,6 +168,9 @@ func TestStaleResponsesDoNotLowerMatch(t *testing.T) {
 		p := n.ProgressOf(2)
 		indexesAreKept := p.Match == 5 && p.Next > p.Match
 		if !indexesAreKept || p.State != raft.ProgressReplicate {
+			if p.Match == 5 {
+				c.Rule = explain.NoRule
+			}
 			c.Broken("the message predates the acknowledgement of 5: node 2 stays in replicate with match 5, and "+
 				"next is higher",
 				formatProgress(p))
@@ -182,7 +185,7 @@ func TestStaleResponsesDoNotLowerMatch(t *testing.T) {
 
 // In the probe state, a rejection counts only if it responds to the append in flight.
 func TestStaleRejectionIsIgnored(t *testing.T) {
-	c := newCluster(t, staleMessages)
+	c := newCluster(t, explain.NoRule)
 	n, _ := leader(c, 3, []uint64{1, 1, 1, 1, 1, 1})
 	before := n.ProgressOf(2)
 	n.Receive(reject(2, 2, 3, 1, 1))
@@ -203,7 +206,7 @@ func TestStaleRejectionIsIgnored(t *testing.T) {
 // The append of entry 4 overtakes the append of entry 2, and the two responses are reordered too.
 // The rejection therefore counts, but its hint is older than the acknowledgement.
 func TestOldHintKeepsNextAboveMatch(t *testing.T) {
-	c := newCluster(t, staleMessages)
+	c := newCluster(t, explain.NoRule)
 	n, _ := leader(c, 3, nil)
 	n.Receive(ack(2, 1, 1))
 	for _, data := range []string{"x", "y", "z"} {
@@ -427,7 +430,7 @@ func TestProbeSendsOneAppendAtATime(t *testing.T) {
 		again = append(again, n.Drain()...)
 	}
 	if apps := find(again, raft.MsgApp, 2); len(apps) != 1 || apps[0].Index != 4 {
-		c.Broken("one append after the matching entry 4 until node 2 responds", format(apps))
+		c.Citing(explain.NoRule).Broken("one append after the matching entry 4 until node 2 responds", format(apps))
 	}
 	ms = n.Receive(ack(2, 1, 7))
 	if got := sentTo(ms, 2); !slices.Equal(got, []uint64{8, 9, 10}) {
@@ -486,7 +489,7 @@ func TestUncommittedEntriesAreBounded(t *testing.T) {
 
 // With EagerCommit, followers don't have to wait for the next append or heartbeat.
 func TestEagerCommitIsSentAtOnce(t *testing.T) {
-	c := newCluster(t, liveness)
+	c := newCluster(t, explain.NoRule)
 	n, _ := leader(c, 3, nil, func(cfg *raft.Config) { cfg.EagerCommit = true })
 	n.Receive(ack(2, 1, 1), ack(3, 1, 1))
 	n.MustPropose("x")

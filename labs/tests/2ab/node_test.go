@@ -50,7 +50,7 @@ func checkAppends(n *node, ms []raft.Message) {
 			}
 		}
 		if !ok {
-			matching.Broken(n.Cluster.T, n.Cluster.LastSteps()+"\n     would send "+rafttest.FormatMessage(m),
+			explain.NoRule.Failed(n.Cluster.T, n.Cluster.LastSteps()+"\n     would send "+rafttest.FormatMessage(m),
 				"the leader's entries, and the entry before them", fmt.Sprintf("its log has terms %v", terms(n)))
 		}
 	}

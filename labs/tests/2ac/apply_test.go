@@ -16,6 +16,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/labs/tests/raftharness"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
@@ -163,7 +164,7 @@ func TestTransferTargetCampaignsAfterApplying(t *testing.T) {
 
 // MaxUncommittedBytes limits uncommitted entries; committed ones no longer count.
 func TestAppliedEntriesMakeRoomForProposals(t *testing.T) {
-	c := newCluster(t, inOrder)
+	c := newCluster(t, explain.NoRule)
 	n := c.StartEmpty(1, voters(1), func(cfg *raft.Config) { cfg.MaxUncommittedBytes = 200 }).WinElection()
 	n.HandleReadies()
 	for round := range 5 {
@@ -278,7 +279,7 @@ func TestInvalidStatesAreRejected(t *testing.T) {
 		{name: "commit index past the log's end", hard: raft.HardState{Term: 2, Commit: 9}},
 		{name: "applied index past the log's end", hard: raft.HardState{Term: 2, Commit: 1}, applied: 3},
 	} {
-		c := newCluster(t, restart)
+		c := newCluster(t, explain.NoRule)
 		disk := logOf(voters(1, 2, 3), 1, 2)
 		disk.SetHardState(tt.hard)
 		c.Logf("NewRawNode: the log ends at 2, %+v, Applied %d", tt.hard, tt.applied)
@@ -410,7 +411,6 @@ var rules = map[string]string{
 	"apply-order":         inOrder.Headline(),
 	"durable-quorum":      durable.Headline(),
 	"restart":             restart.Headline(),
-	"disk":                once.Headline(),
 	"one-answer":          once.Headline(),
 	"":                    together.Headline(),
 }
@@ -505,7 +505,8 @@ func checkWritesEndTogether(t *testing.T) {
 	const callForEachWrite, oneCallForBoth = false, true
 	want := immediate(1, callForEachWrite)
 	got := immediate(2, oneCallForBoth)
-	c.Check(got == want, fmt.Sprintf("term 3 is durable on both nodes, so both have %d in Immediate", want),
+	c.Citing(explain.NoRule).Check(got == want,
+		fmt.Sprintf("term 3 is durable on both nodes, so both have %d in Immediate", want),
 		"node 2 has %d", got)
 }
 

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/raft"
 )
 
@@ -69,6 +70,9 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 	due := func(n *node, what string) {
 		t.Helper()
 		if !n.HasReady() {
+			if rd := n.TakeReady(); formatReady(&rd) == "nothing" {
+				c.Rule = explain.NoRule // HasReady is right, but the node has left out the work
+			}
 			c.Broken("HasReady is true: "+what, "false")
 		}
 	}
@@ -276,6 +280,7 @@ func TestReadyReturnsChangedHardState(t *testing.T) {
 	n.MustStep(raft.Message{Type: raft.MsgVoteResp, From: 3, Term: 4, Reject: true})
 	want(n.HandleReady(), raft.HardState{Term: 4, Commit: 1}, "a new term without a vote")
 
+	c.Rule = restart
 	c.Logf("node 1 restarts")
 	n = c.Start(1, n.Disk)
 	if n.HasReady() {
@@ -298,6 +303,9 @@ func TestMustSync(t *testing.T) {
 	want := func(sync bool, why string) {
 		t.Helper()
 		if rd := n.HandleReady(); rd.MustSync != sync {
+			if sync && rd.HardState.IsEmpty() && len(rd.Entries) == 0 && rd.Snapshot == nil {
+				c.Rule = once // the Ready is missing what must be synced
+			}
 			c.Brokenf(why, "MustSync is %v", rd.MustSync)
 		}
 		n.HandleReadies()
@@ -363,7 +371,7 @@ func TestReadyReturnsSnapshotOnce(t *testing.T) {
 	}
 	if st := n.Status(); st.Applied != 10 || st.LastIndex != 11 {
 		c.Rule = durable
-		c.Brokenf("applied index 10: the snapshot at 9 and entry 10; the log ends at 11",
+		c.Citing(explain.NoRule).Brokenf("applied index 10: the snapshot at 9 and entry 10; the log ends at 11",
 			"applied %d, last %d", st.Applied, st.LastIndex)
 	}
 	if got := n.Applied; len(got) != 1 || got[0].Index != 10 {

@@ -124,7 +124,7 @@ func TestEntriesAreReplacedWithinABatch(t *testing.T) {
 // protects the log.
 func TestAppendWithGapIsRefused(t *testing.T) {
 	for _, first := range []uint64{5, 7, 9, 11} { // of these indexes, only 9 is valid
-		l := logtest.New(t, replaced, large)
+		l := logtest.New(t, explain.NoRule, large)
 		l.Append(1, 6, 6, 6, 6, 6)
 		l.Compact(1, logtest.At(7, 6))
 		var b raftlog.Batch

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
@@ -184,7 +185,8 @@ func TestFollowerReplacesConflictingEntries(t *testing.T) {
 		}
 		c.Deliver(storetest.Message(3, 2, appendOf(7, 7, 7, 8, storetest.PutEntry(8, 7, "d", "1"))))
 		c.Run()
-		c.Check(s.Pairs() == "default: d=1", "store 2 applies d=1 but none of the replaced entries",
+		c.Citing(explain.NoRule).Check(s.Pairs() == "default: d=1",
+			"store 2 applies d=1 but none of the replaced entries",
 			"it has %s", s.Pairs())
 	}
 }
@@ -250,7 +252,7 @@ func TestSingleStoreRestarts(t *testing.T) {
 // A single Ready contains a snapshot and the entry that follows it. The snapshot replaces the log,
 // so it must be written first.
 func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: replaced})
+	c := storetest.New(t, storetest.Options{Rule: explain.NoRule})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	s.ReceiveSnapshot(c.SnapshotHeader(1, 2, logtest.At(20, 6)), storetest.PutBatch("a", "1"))

@@ -60,20 +60,10 @@ var rules = map[string]string{
 	"acknowledged-applied": ordered.Headline(),
 	"one-lease":            ordered.Headline(),
 	"address":              addressed.Headline(),
-	"one-answer":           concluded.Headline(),
-	"applied-once":         concluded.Headline(),
-	"liveness":             concluded.Headline(),
-	"converge":             concluded.Headline(),
 	"disk":                 replaced.Headline(),
 	"linearizable":         together.Headline(),
 	"durable-quorum":       together.Headline(),
-	"election-safety":      together.Headline(),
-	"election-quorum":      together.Headline(),
 	"state-machine-safety": together.Headline(),
-	"apply-order":          together.Headline(),
-	"replicas-equal":       together.Headline(),
-	"log-kept":             together.Headline(),
-	"monotone":             together.Headline(),
 }
 
 func TestStoresSurviveCrashesBetweenEffects(t *testing.T) {

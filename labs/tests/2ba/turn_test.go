@@ -78,7 +78,8 @@ func TestPutCostsOneSync(t *testing.T) {
 	m = measure(c)
 	c.Tick(30)
 	m.checkSyncs(0, "Heartbeats need none")
-	c.Check(len(m.logWrites) == 0, "heartbeats cause no log writes", "log writes by store: %v", m.logWrites)
+	c.Citing(explain.NoRule).Check(len(m.logWrites) == 0, "heartbeats cause no log writes", "log writes by store: %v",
+		m.logWrites)
 }
 
 func TestOneSyncForAllRegions(t *testing.T) {
@@ -213,7 +214,7 @@ func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 // A turn may apply more data than fits in one engine batch.
 func TestAllDataOfATurnIsWritten(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
-		Rule:   ordered,
+		Rule:   explain.NoRule,
 		Config: func(cfg *store.Config) { cfg.Raft.MaxApplyBytes = 64 << 20 },
 	})
 	c.Network = storetest.DropAll
@@ -314,7 +315,8 @@ func TestEffectsAreCarriedOutOnce(t *testing.T) {
 	for i := range c.Sent {
 		if m := &c.Sent[i]; len(m.Raft.Entries) > 0 {
 			text := storetest.FormatMessage(m)
-			c.Check(!seen[text], "each append is sent once, because the network doesn't lose any",
+			c.Citing(explain.NoRule).Check(!seen[text],
+				"each append is sent once, because the network doesn't lose any",
 				"sent again: %s", text)
 			seen[text] = true
 		}
@@ -358,7 +360,8 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 	r := leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 4))
 	c.Tick(5)
 	c.MustSucceed(r)
-	c.Check(len(c.SentBy(leader, raft.MsgSnap)) == 0, "the snapshot is streamed", "it is sent as a message")
+	c.Citing(explain.NoRule).Check(len(c.SentBy(leader, raft.MsgSnap)) == 0, "the snapshot is streamed",
+		"it is sent as a message")
 	c.Check(c.Store(4).Get("a") == "1", "the new peer on store 4 receives a snapshot with a=1",
 		"a=%s", c.Store(4).Get("a"))
 	c.Sent = nil

@@ -288,6 +288,7 @@ func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 		why := "the entry changes nothing, not even key a"
 		if tt.fits {
 			want = "y"
+			c.Rule = explain.NoRule
 			why = "the entry is applied, because ConfVer doesn't affect which keys are in the region"
 		}
 		c.Check(s.Get("a") == want && s.Get("b") == storetest.NoValue, why+": a="+want,
@@ -333,24 +334,17 @@ func TestCorruptEntryStopsStore(t *testing.T) {
 // rules maps the simulator's invariants to this stage's rules.
 var rules = map[string]string{
 	"one-answer":           waits.Headline(),
-	"answers":              waits.Headline(),
 	"acknowledged-applied": acknowledged.Headline(),
 	"refused-applied":      lost.Headline(),
 	"applied-once":         once.Headline(),
 	"apply-order":          once.Headline(),
-	"durable":              once.Headline(),
-	"replicas-equal":       once.Headline(),
+	"replicas-equal":       together.Headline(),
 	"atomic-batch":         once.Headline(),
-	"restart":              once.Headline(),
 	"stop":                 "A store stopped with an error: it can't apply an entry (INV-2bb.11) or perform a write.",
 	"fresh":                together.Headline(),
-	"swap-atomic":          leads.Headline(),
+	"swap-atomic":          together.Headline(),
 	"linearizable":         together.Headline(),
 	"state-machine-safety": together.Headline(),
-	"published-applied":    together.Headline(),
-	"liveness":             together.Headline(),
-	"converge":             together.Headline(),
-	"monotone":             together.Headline(),
 }
 
 func TestWritersUnderFaults(t *testing.T) {

@@ -149,7 +149,8 @@ func TestNextLeaderCommitsPendingWrite(t *testing.T) {
 	c.Heal()
 	c.Tick(3)
 	c.MustSucceed(r)
-	c.Check(r.Term() == 6, "the answer contains term 6, in which the write was proposed", "term %d", r.Term())
+	c.Citing(explain.NoRule).Check(r.Term() == 6, "the answer contains term 6, in which the write was proposed",
+		"term %d", r.Term())
 }
 
 // Store 1 proposes three writes in term 6 and is deposed. It is re-elected before it has applied
@@ -307,7 +308,7 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	}
 	snapshotIndex := old.LogState().Truncated.Index
 	first, last := indexes[0], indexes[len(indexes)-1]
-	c.Check(snapshotIndex > first && snapshotIndex < last,
+	c.Citing(explain.NoRule).Check(snapshotIndex > first && snapshotIndex < last,
 		fmt.Sprintf("store 1 installs a snapshot that covers some of its proposals (%d to %d)", first, last),
 		"its log starts after %d", snapshotIndex)
 	for i, r := range all {
@@ -349,7 +350,7 @@ func TestEarlierEntryDoesNotAnswerProposal(t *testing.T) {
 		c.Deliver(storetest.Message(from, 2, raft.Message{Type: raft.MsgAppResp, Term: 7, Index: 6}))
 	}
 	c.Tick(1)
-	c.Check(s.Applied().Index == 6, "store 2 applies entry 6/7", "%s", s)
+	c.Citing(explain.NoRule).Check(s.Applied().Index == 6, "store 2 applies entry 6/7", "%s", s)
 	c.MustWait(first, "its entry is 7/7, and only 6/7 has been applied")
 }
 

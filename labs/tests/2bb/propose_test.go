@@ -12,6 +12,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/store"
@@ -186,7 +187,7 @@ func TestWriteWithWrongTermIsRefused(t *testing.T) {
 			c.Run()
 			if tt.ok {
 				c.MustSucceed(r)
-				c.Check(r.Term() == term,
+				c.Citing(explain.NoRule).Check(r.Term() == term,
 					fmt.Sprintf("the answer contains term %d, in which the write was proposed", term),
 					"term %d", r.Term())
 				continue
@@ -461,7 +462,8 @@ func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
 	c.Heal()
 	c.Tick(2)
 	c.MustSucceed(r)
-	c.Check(leader.View().Region.Epoch == region.Epoch{ConfVer: 2, Version: 1}, "the region has epoch 2/1",
+	c.Citing(explain.NoRule).Check(leader.View().Region.Epoch == region.Epoch{ConfVer: 2, Version: 1},
+		"the region has epoch 2/1",
 		"%v", leader.View().Region.Epoch)
 	w := leader.Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.Epoch = firstEpoch })
 	c.Run()

@@ -173,7 +173,8 @@ func checkData(c *storetest.Cluster, s *storetest.Store) {
 		}
 	}
 	if got := s.Pairs(); got != m.String() {
-		c.Fail(fmt.Sprintf("store %d reflects all entries up to its applied index (%d): %s", s.ID, applied, m),
+		c.Citing(once).Fail(fmt.Sprintf("store %d reflects all entries up to its applied index (%d): %s", s.ID, applied,
+			m),
 			"%s", got)
 	}
 }
@@ -197,7 +198,7 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 		c.Check(positions > 0, "each batch for the data engine contains an applied position",
 			"store %d writes a batch of %d operations without one: %s",
 			s.ID, w.Batch.Len(), storetest.FormatBatch(w.Batch))
-		c.Check(w.Batch.Size() <= engine.MaxBatchSize,
+		c.Citing(explain.NoRule).Check(w.Batch.Size() <= engine.MaxBatchSize,
 			fmt.Sprintf("a batch is at most %d bytes, the engine's limit", engine.MaxBatchSize),
 			"store %d writes a batch of %d bytes", s.ID, w.Batch.Size())
 	}

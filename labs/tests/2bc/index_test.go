@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
@@ -30,7 +31,8 @@ func TestReadSeesAcknowledgedWrites(t *testing.T) {
 		r = leader.Read("a")
 		c.Run()
 		checkValue(c, r, value)
-		c.Check(r.Term() == leader.View().Term, fmt.Sprintf("the answer has the leader's term %d", leader.View().Term),
+		c.Citing(explain.NoRule).Check(r.Term() == leader.View().Term,
+			fmt.Sprintf("the answer has the leader's term %d", leader.View().Term),
 			"term %d", r.Term())
 	}
 	next := c.ElectBehind(leader, c.Store(2))
@@ -38,7 +40,8 @@ func TestReadSeesAcknowledgedWrites(t *testing.T) {
 	r = next.Read("a")
 	c.Run()
 	checkValue(c, r, "4")
-	c.Check(r.Term() == next.View().Term, fmt.Sprintf("the answer has the leader's term %d", next.View().Term),
+	c.Citing(explain.NoRule).Check(r.Term() == next.View().Term,
+		fmt.Sprintf("the answer has the leader's term %d", next.View().Term),
 		"term %d", r.Term())
 }
 

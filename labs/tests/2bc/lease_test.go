@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/sim/simstore"
@@ -135,7 +136,7 @@ func TestLateResponsesDoNotExtendLease(t *testing.T) {
 // regions. The pause is longer than any election timeout, so the follower campaigns in every
 // region.
 func TestAllDueTicksAreProcessed(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Regions: 3, Config: withLeases})
+	c := storetest.New(t, storetest.Options{Rule: explain.NoRule, Regions: 3, Config: withLeases})
 	c.Elect(1)
 	c.Tick(2)
 	s := c.Store(2)
@@ -169,7 +170,8 @@ func TestOldTicksAreSkipped(t *testing.T) {
 	s.Pause(1000 * tick)
 	c.Run()
 	sent := len(c.Sent) - before
-	c.Check(sent <= 40, "store 1 sends at most 40 messages, because it processes only the last 20 of 1000 ticks",
+	c.Citing(explain.NoRule).Check(sent <= 40,
+		"store 1 sends at most 40 messages, because it processes only the last 20 of 1000 ticks",
 		"%d messages", sent)
 	s.Pause(24 * time.Hour)
 	c.Run()
@@ -187,7 +189,7 @@ func TestOldTicksAreSkipped(t *testing.T) {
 		s.Pause(late)
 		c.Run()
 		end := s.Clock() + leaseTicks*tick
-		c.Check(hasLease(s) && s.View().LeaseUntil <= end,
+		c.Citing(explain.NoRule).Check(hasLease(s) && s.View().LeaseUntil <= end,
 			fmt.Sprintf("store 1 ran the last due ticks, so at %v it has a lease that ends by %v", s.Clock(), end),
 			"%s", formatLease(s.View().LeaseUntil))
 	}
@@ -365,7 +367,7 @@ func TestUnchangedViewIsNotPublished(t *testing.T) {
 }
 
 func TestStoppedStoreGivesNoTicks(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Stores: 1})
+	c := storetest.New(t, storetest.Options{Rule: explain.NoRule, Stores: 1})
 	s := c.Elect(1)
 	s.Deliver(store.Stop{})
 	c.Run()

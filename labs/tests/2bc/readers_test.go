@@ -20,6 +20,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/raftlog"
@@ -150,7 +151,7 @@ func TestLeaseReadChecksRequest(t *testing.T) {
 }
 
 func TestReaderSeesOnlyItsRegion(t *testing.T) {
-	onServer(t, readerRule, 1, func(s *server) {
+	onServer(t, explain.NoRule, 1, func(s *server) {
 		s.waitForLease()
 		s.mustPut("a", "1")
 		s.must(s.data.Engine.Write(storetest.PutBatch("z", "2"), engine.Buffered))
@@ -206,6 +207,7 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 		s.data.gate.open()
 		s.waitUntil("store 1 has installed the snapshot", func() bool { return s.view().Applied.Index >= 100 })
 		open := s.data.count()
+		s.rule = explain.NoRule
 		s.check(open == 0, "the reader closes its engine snapshot", "%d are open", open)
 	})
 }

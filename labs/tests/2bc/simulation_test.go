@@ -13,17 +13,11 @@ import (
 // rules maps the simulator's invariants to the rules of this stage.
 var rules = map[string]string{
 	"fresh":             newest.Headline(),
-	"swap-atomic":       newest.Headline(),
+	"swap-atomic":       linearizable.Headline(),
 	"linearizable":      linearizable.Headline(),
-	"one-lease":         leaseEnds.Headline(),
 	"published-applied": viewRule.Headline(),
 	"monotone":          viewRule.Headline(),
 	"one-answer":        oneAnswer.Headline(),
-	"answers":           oneAnswer.Headline(),
-	"converge":          oneAnswer.Headline(),
-	"ticks":             leaseEnds.Headline(),
-	"liveness":          linearizable.Headline(),
-	"bounded":           refusals.Headline(),
 	"stop":              "A store stopped on its own. Reads and views never stop a store; the error gives the cause.",
 }
 

@@ -10,6 +10,7 @@ package stage2bc_test
 import (
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
@@ -71,7 +72,7 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 // clears the pending reads in each possible way: an answer, cancellation, and loss of leadership.
 func TestTooManyReadsAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
-		Rule:   refusals,
+		Rule:   explain.NoRule,
 		Config: func(cfg *store.Config) { cfg.Limits.MaxReads = 3 },
 	})
 	leader := c.Elect(1)

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
@@ -37,7 +38,8 @@ func ack(n *node, messages []raft.Message, index uint64) {
 	acks := find(messages, raft.MsgAppResp)
 	oneAck := len(acks) == 1 && !acks[0].Reject
 	if !oneAck || acks[0].Index != index || acks[0].Term != n.Term() {
-		n.Cluster.Broken(fmt.Sprintf("one acknowledgement of %d in term %d", index, n.Term()), list(messages))
+		n.Cluster.Citing(answers).Broken(fmt.Sprintf("one acknowledgement of %d in term %d", index, n.Term()),
+			list(messages))
 	}
 }
 
@@ -50,6 +52,9 @@ func keeps(n *node, commit uint64, terms ...uint64) {
 	}
 	last := uint64(len(terms))
 	if n.LastIndex() != last || n.HardState().Commit != commit {
+		if n.LastIndex() == last {
+			n.Cluster.Rule = explain.NoRule
+		}
 		n.Cluster.Brokenf(fmt.Sprintf("the log up to %d, commit %d", last, commit),
 			"the log up to %d, commit %d", n.LastIndex(), n.HardState().Commit)
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/labs/tests/raftharness"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
@@ -154,7 +155,7 @@ func TestLaggingFollowerGetsSnapshot(t *testing.T) {
 			"%s with %q", rafttest.FormatMessage(&m), m.Snapshot.Data)
 	}
 	if p := n.ProgressOf(3); p.State != raft.ProgressSnapshot || p.Snapshot != 8 {
-		c.Brokenf("progress of node 3: snapshot, at 8", "%v, at %d", p.State, p.Snapshot)
+		c.Citing(explain.NoRule).Brokenf("progress of node 3: snapshot, at 8", "%v, at %d", p.State, p.Snapshot)
 	}
 }
 
@@ -185,7 +186,7 @@ func TestUpToDateFollowerGetsEntries(t *testing.T) {
 }
 
 func TestInactiveFollowerGetsNoSnapshot(t *testing.T) {
-	c := newCluster(t, sends)
+	c := newCluster(t, explain.NoRule)
 	n := behind(c)
 	c.Logf("node 3 doesn't respond for two election timeouts")
 	var got []raft.Message
@@ -313,7 +314,7 @@ func TestDeliveredSnapshotIsNotResent(t *testing.T) {
 
 // A report may arrive late or refer to a node with no snapshot in flight.
 func TestUnexpectedReportsAreIgnored(t *testing.T) {
-	c := newCluster(t, goesOn)
+	c := newCluster(t, explain.NoRule)
 	n := behind(c)
 	before := n.ProgressOf(2)
 	for _, id := range []uint64{2, 9} { // node 2 needs no snapshot, and node 9 isn't a member
@@ -412,7 +413,7 @@ func tickUntilReadyFails(n *node) error {
 			for _, m := range rd.Messages {
 				switch {
 				case m.Type == raft.MsgSnap:
-					n.Cluster.Broken("no snapshot is sent", rafttest.FormatMessage(&m))
+					n.Cluster.Citing(explain.NoRule).Broken("no snapshot is sent", rafttest.FormatMessage(&m))
 				case m.Type == raft.MsgHeartbeat:
 					n.MustStep(raft.Message{
 						Type:    raft.MsgHeartbeatResp,

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
@@ -224,7 +225,7 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 
 // A crash that undoes a truncation leaves a longer log, which is harmless.
 func TestTruncationNeedsNoLogSync(t *testing.T) {
-	c, leader := newCluster(t, sharedSync)
+	c, leader := newCluster(t, explain.NoRule)
 	holdSyncs(leader)
 	writePairs(c, leader, 0, 30)
 	c.Tick(3)
@@ -275,7 +276,7 @@ func TestTruncatedHasTermOfItsEntry(t *testing.T) {
 // The logs of destroyed peers are removed once the deletion of their data is durable. One sync
 // covers all of them.
 func TestLogOfDestroyedPeerIsRemovedAfterSync(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: sharedSync, Regions: 2, Config: shortLogs()})
+	c := storetest.New(t, storetest.Options{Rule: explain.NoRule, Regions: 2, Config: shortLogs()})
 	checkTruncations(c)
 	leader, removed := c.Elect(1), c.Store(3)
 	leader.MustPut("a", "1")

@@ -76,7 +76,7 @@ func TestLogIsCompactedUpToSlowestFollower(t *testing.T) {
 // becomes leader while store 3 is lagging. Store 3 then catches up, one entry per append, but only
 // as far as an entry from the old term. The border variable holds that entry's position.
 func TestLogIsCompactedInEarlierTerm(t *testing.T) {
-	c, leader := newCluster(t, permitted, func(cfg *store.Config) { cfg.Raft.MaxMessageBytes = 1 })
+	c, leader := newCluster(t, length, func(cfg *store.Config) { cfg.Raft.MaxMessageBytes = 1 })
 	late, next := c.Store(3), c.Store(2)
 	writePairs(c, leader, 0, 3)
 	c.Isolate(late)

@@ -64,7 +64,7 @@ func checkPairsLeft(l *logtest.Log, entries int) {
 	}
 	l.Logf("four hard state writes")
 	const states = 4 // room for both regions' non-entry records
-	l.Check(pairsOnDisk(l) <= entries+states,
+	l.Citing(deletion).Check(pairsOnDisk(l) <= entries+states,
 		fmt.Sprintf("the disk holds at most %d pairs: %d entries and the states of two regions",
 			entries+states, entries),
 		"%d pairs", pairsOnDisk(l))
@@ -94,7 +94,7 @@ func TestTruncatedLogKeepsItsEntries(t *testing.T) {
 
 func TestCompactAndAppendInOneBatch(t *testing.T) {
 	for _, cache := range caches {
-		l := logtest.New(t, logStart, cache)
+		l := logtest.New(t, explain.NoRule, cache)
 		old := l.Append(1, 6, 6, 6, 6, 6)
 		more := logtest.Entries(10, 7, 7, 7)
 		l.Logf("in one batch: Append(region 1, %s), Compact(region 1, 11/7), "+
@@ -122,6 +122,10 @@ func TestTruncatedNeverDecreases(t *testing.T) {
 		for _, back := range []raftlog.Position{
 			logtest.At(7, 6), logtest.At(9, 9), logtest.At(9, 6), logtest.At(5, 5), logtest.At(0, 0),
 		} {
+			l.Rule = monotonic
+			if back.Index == 9 {
+				l.Rule = logStart // only the term could change
+			}
 			l.Compact(1, back)
 			l.CheckLog(1, logtest.At(9, 7), remaining)
 		}
@@ -137,7 +141,7 @@ func TestTruncatedNeverDecreases(t *testing.T) {
 // A correct replica never compacts beyond the last entry.
 func TestCompactAfterLastEntryPanics(t *testing.T) {
 	for _, beyond := range []uint64{12, 13, 100} {
-		l := logtest.New(t, logStart, large)
+		l := logtest.New(t, explain.NoRule, large)
 		list := l.Append(1, 6, 6, 6, 7, 7, 9, 9)
 		l.Logf("Compact(region 1, %d/9)", beyond)
 		panicked := func() (value any) {

@@ -63,7 +63,7 @@ func TestTruncatedLogSurvivesRestart(t *testing.T) {
 // A restarted store counts the bytes of the entries it finds in its log. With limitBytes, a log is
 // too long above 8 KiB.
 func TestRestartKnowsSizeOfLog(t *testing.T) {
-	c, leader := newCluster(t, restarts, limitBytes)
+	c, leader := newCluster(t, length, limitBytes)
 	writeLarge(c, leader, 7, 1<<10)
 	for _, s := range c.Stores {
 		s.Restart(storetest.KeepAll)
@@ -203,17 +203,10 @@ var rules = map[string]string{
 	"log-kept":             durable.Headline(),
 	"durable":              restarts.Headline(),
 	"restart":              restarts.Headline(),
-	"replicas-equal":       restarts.Headline(),
-	"apply-order":          restarts.Headline(),
 	"bounded":              length.Headline(),
-	"converge":             length.Headline(),
-	"rest":                 sharedSync.Headline(),
-	"liveness":             together.Headline(),
 	"linearizable":         together.Headline(),
 	"acknowledged-applied": together.Headline(),
-	"snapshot":             laggingFollower.Headline(),
 	"disk":                 logStart.Headline(),
-	"stop":                 logStart.Headline(),
 }
 
 // tinyLimits makes every store compact its logs constantly.

@@ -21,6 +21,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
@@ -37,7 +38,8 @@ func TestShortLogIsNotCompacted(t *testing.T) {
 	c.Check(len(compactions(c)) == 0, "store 1 doesn't propose a CompactLog", "%s", formatCompactions(compactions(c)))
 	for _, s := range c.Stores {
 		checkNotTruncated(c, s, "it has no more than 10 entries")
-		c.Check(dataSyncs(s) == 0, fmt.Sprintf("store %d doesn't sync its data", s.ID), "%d data syncs", dataSyncs(s))
+		c.Citing(sharedSync).Check(dataSyncs(s) == 0, fmt.Sprintf("store %d doesn't sync its data", s.ID),
+			"%d data syncs", dataSyncs(s))
 	}
 }
 
@@ -182,7 +184,7 @@ func TestDroppedCompactionIsProposedAgain(t *testing.T) {
 
 // A CompactLog needs the term of the entry it names, which the leader may have to read from disk.
 func TestUnreadableTermDelaysCompaction(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: permitted, CacheBytes: none, Config: shortLogs()})
+	c := storetest.New(t, storetest.Options{Rule: explain.NoRule, CacheBytes: none, Config: shortLogs()})
 	leader := c.Elect(1)
 	writePairs(c, leader, 0, 20)
 	c.Isolate(c.Store(3))
@@ -340,7 +342,7 @@ func TestSmallCompactionIsNotProposed(t *testing.T) {
 // leader overwrites that entry. When store 1 becomes leader again, it must not wait for its lost
 // proposal.
 func TestLostCompactionIsReplaced(t *testing.T) {
-	c, leader := newCluster(t, oneProposal, func(cfg *store.Config) { cfg.Raft.MaxMessageBytes = 1 })
+	c, leader := newCluster(t, length, func(cfg *store.Config) { cfg.Raft.MaxMessageBytes = 1 })
 	next, late := c.Store(2), c.Store(3)
 	c.Isolate(late)
 	writePairs(c, leader, 0, manyEntries+5)
@@ -423,7 +425,7 @@ func TestImpossibleCompactionIsIgnored(t *testing.T) {
 		receiveAppend(c, s, 6, logtest.Start, 13, list...)
 		checkPairs(c, s, 6)
 		checkNotTruncated(c, s, "the CompactLog names "+tt.what)
-		c.Check(dataSyncs(s) == 0, "store 2 doesn't sync its data", "%d data syncs", dataSyncs(s))
+		c.Citing(sharedSync).Check(dataSyncs(s) == 0, "store 2 doesn't sync its data", "%d data syncs", dataSyncs(s))
 		receiveAppend(c, s, 6, logtest.At(13, 6), 14, compactEntry(c, 14, 6, command.CompactLog{Index: 9, Term: 6}))
 		c.Tick(1, s)
 		c.Check(s.LogState().Truncated == logtest.At(9, 6), "a valid CompactLog for 9/6 truncates the log up to "+
@@ -453,10 +455,12 @@ func TestOldCompactionIsIgnored(t *testing.T) {
 		c.Check(s.LogState().Truncated == want,
 			fmt.Sprintf("the log is truncated up to %s", storetest.FormatPosition(want)),
 			"it has %s", logRange(s))
-		c.Check(s.View().Truncated == want, fmt.Sprintf("the view has Truncated %s", storetest.FormatPosition(want)),
+		c.Citing(explain.NoRule).Check(s.View().Truncated == want,
+			fmt.Sprintf("the view has Truncated %s", storetest.FormatPosition(want)),
 			"%s", storetest.FormatPosition(s.View().Truncated))
 	}
-	c.Check(dataSyncs(s) == 1, "Stats counts one data sync, which also covers the entries of the later commands",
+	c.Citing(syncCoverage).Check(dataSyncs(s) == 1,
+		"Stats counts one data sync, which also covers the entries of the later commands",
 		"%d data syncs", dataSyncs(s))
 }
 
@@ -474,7 +478,7 @@ func TestOldCompactionDoesNotLowerTarget(t *testing.T) {
 		compactEntry(c, 17, 6, command.CompactLog{Index: 10, Term: 6}))
 	runningSync(c, s).Finish()
 	c.Run()
-	c.Check(s.LogState().Truncated == logtest.At(12, 6),
+	c.Citing(explain.NoRule).Check(s.LogState().Truncated == logtest.At(12, 6),
 		"the log is truncated up to 12/6, the highest index allowed",
 		"it has %s", logRange(s))
 }
@@ -482,7 +486,7 @@ func TestOldCompactionDoesNotLowerTarget(t *testing.T) {
 // A CompactLog arrives in the same append as the entries it deletes, and names an entry from an
 // earlier term.
 func TestCompactLogNamesTermOfItsEntry(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: permitted, Config: shortLogs()})
+	c := storetest.New(t, storetest.Options{Rule: logStart, Config: shortLogs()})
 	checkTruncations(c)
 	c.Network = storetest.DropAll
 	s := c.Store(2)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
@@ -154,7 +155,7 @@ func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 
 	c.Heal()
 	c.Tick(12)
-	c.Check(discards == 1, "store 3 deletes the file once", "%d times", discards)
+	c.Citing(explain.NoRule).Check(discards == 1, "store 3 deletes the file once", "%d times", discards)
 	checkNothingLeft(c)
 }
 

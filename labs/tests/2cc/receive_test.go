@@ -12,6 +12,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
@@ -120,7 +121,7 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		if got := stateOf(s); !reflect.DeepEqual(got, before) {
 			c.Fail(fmt.Sprintf("store 3 ignores a snapshot %s and keeps its state:\n%+v", tt.name, before), "%+v", got)
 		}
-		c.Check(refusals(s, tt.reason) == refused+1,
+		c.Citing(explain.NoRule).Check(refusals(s, tt.reason) == refused+1,
 			fmt.Sprintf("store 3 counts one more refusal with reason %v", tt.reason),
 			"%s", formatRefusals(s))
 		c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
@@ -130,7 +131,8 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		c.Heal()
 		leader.MustPut("a", "2")
 		c.Tick(2)
-		c.Check(discards == 1, "the store deletes the file once, and the peer doesn't delete it too",
+		c.Citing(explain.NoRule).Check(discards == 1,
+			"the store deletes the file once, and the peer doesn't delete it too",
 			"%d times", discards)
 		c.Check(s.Get("a") == "2", "store 3 applies the next entries: a=2", "a=%s", s.Get("a"))
 		checkNothingLeft(c)
@@ -174,7 +176,8 @@ func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 	c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
 		"%d installations", len(jobs[store.Install](s)))
 	c.Tick(1)
-	c.Check(len(s.SnapshotFiles()) == 0, "store 3 deletes the file", "files: %v", s.SnapshotFiles())
+	c.Citing(oneInstallation).Check(len(s.SnapshotFiles()) == 0, "store 3 deletes the file", "files: %v",
+		s.SnapshotFiles())
 
 	checkDeposedLeader(t)
 }
@@ -269,7 +272,8 @@ func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 		c.Run()
 
 		running := jobs[store.Install](s)
-		c.Check(len(running) == 1, "store 3 installs one of the two snapshots", "%d installations", len(running))
+		c.Citing(explain.NoRule).Check(len(running) == 1, "store 3 installs one of the two snapshots",
+			"%d installations", len(running))
 		in := running[0].Effect.(store.Install)
 		c.Check(in.File == newerFile && in.Header.Position == newer.Position,
 			"store 3 installs the snapshot at 60/6, file "+newerFile,
@@ -525,7 +529,7 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c.Run()
 	c.Check(len(jobs[store.Install](s)) == 0 && s.Get("a") == storetest.NoValue, "store 4 installs nothing", "%s", s)
 	sent := c.SentBy(s, raft.MsgAppResp)
-	c.Check(len(sent) == 1 && sent[0].To == h.From && sent[0].Raft.Term == 9,
+	c.Citing(explain.NoRule).Check(len(sent) == 1 && sent[0].To == h.From && sent[0].Raft.Term == 9,
 		"store 4 sends one MsgAppResp with term 9 to store 1",
 		"%d messages", len(sent))
 	checkNothingLeft(c)

@@ -101,7 +101,7 @@ func checkEffects(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 		case store.Discard:
 			for _, j := range jobs[store.Install](s) {
 				in := j.Effect.(store.Install)
-				checkRule(c, oneInstallation, in.File != e.File, "the store keeps the file that it is installing",
+				checkRule(c, explain.NoRule, in.File != e.File, "the store keeps the file that it is installing",
 					"store %d deletes %s", s.ID, e.File)
 			}
 		}
@@ -126,7 +126,7 @@ func checkHeader(c *storetest.Cluster, s *storetest.Store, e *store.Stream) {
 		"%v, %v", h.Region, h.ConfState)
 	from, _ := rec.Region.PeerOn(s.ID)
 	toOtherPeer := h.To.ID != 0 && h.To.ID != from.ID
-	checkRule(c, headerMatchesData, h.ClusterID == storetest.ClusterID && h.From == from && toOtherPeer,
+	checkRule(c, explain.NoRule, h.ClusterID == storetest.ClusterID && h.From == from && toOtherPeer,
 		fmt.Sprintf("the header names cluster %d, sender %v and another peer as the receiver",
 			storetest.ClusterID, from),
 		"cluster %d, sender %v, receiver %v", h.ClusterID, h.From, h.To)
@@ -180,7 +180,7 @@ func waitUntil(c *storetest.Cluster, what string, holds func() bool) {
 		c.Tick(1)
 	}
 	checkInstallationsEnd(c)
-	c.Fail("within 60 ticks: "+what, "still not true after 60 ticks\n%s", c)
+	c.Citing(explain.NoRule).Fail("within 60 ticks: "+what, "still not true after 60 ticks\n%s", c)
 }
 
 // checkInstallationsEnd fails the test if a store has installed a snapshot of region 1 but its peer
@@ -293,7 +293,7 @@ func checkNothingLeft(c *storetest.Cluster) {
 			fmt.Sprintf("store %d has closed all its engine snapshots and iterators", s.ID),
 			"%d snapshots and %d iterators are open", s.Data.OpenSnapshots, s.Data.OpenIterators)
 		files := s.SnapshotFiles()
-		checkRule(c, oneInstallation, len(files) == 0, fmt.Sprintf("store %d has deleted all snapshot files", s.ID),
+		checkRule(c, explain.NoRule, len(files) == 0, fmt.Sprintf("store %d has deleted all snapshot files", s.ID),
 			"it keeps %v", files)
 		ids, err := s.Log.Regions()
 		c.Must("listing regions", err)

@@ -136,7 +136,8 @@ func TestSnapshotCarriesLeadersTerm(t *testing.T) {
 	h := sent.list[0].Header
 	c.Check(h.Position.Term < next.View().Term, "store 2 has not yet applied an entry from its own term",
 		"the snapshot is at %s", storetest.FormatPosition(h.Position))
-	c.Check(h.Term == next.View().Term, fmt.Sprintf("the header has the leader's term, %d", next.View().Term),
+	c.Citing(explain.NoRule).Check(h.Term == next.View().Term,
+		fmt.Sprintf("the header has the leader's term, %d", next.View().Term),
 		"term %d", h.Term)
 	c.Heal()
 	waitUntilEqual(c, next, away)
@@ -417,7 +418,8 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 		}
 		c.Run()
 		c.Tick(1)
-		c.Check(leader.Data.Snapshots > snapshotsBefore, "store 1 takes a snapshot for learner 14",
+		c.Citing(explain.NoRule).Check(leader.Data.Snapshots > snapshotsBefore,
+			"store 1 takes a snapshot for learner 14",
 			"no engine snapshot")
 		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot, because it can't send it",
 			"%d are open", leader.Data.OpenSnapshots)

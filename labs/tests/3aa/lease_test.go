@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
@@ -38,6 +39,7 @@ func readsAlone(n *node, id uint64) bool {
 // acknowledged.
 func TestLeaseExpires(t *testing.T) {
 	c, leader := newLeaseCluster(t)
+	c.Rule = explain.NoRule
 	c.Check(readsAlone(leader, 1), "during the lease, a read is served immediately", "it waits")
 	c.Isolate(1)
 	c.Tick(8) // LeaseTicks; the last confirmed round began one tick earlier

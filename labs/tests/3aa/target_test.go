@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/labs/tests/raftharness"
 	"tinykv/raft"
 )
@@ -128,7 +129,7 @@ func TestRemovedNodeIgnoresTimeoutNow(t *testing.T) {
 // campaigns after applying the change, provided the term hasn't changed.
 func TestTimeoutNowWaitsForConfChange(t *testing.T) {
 	for _, newerLeader := range []bool{false, true} {
-		c := bootstrap(t, obeysLeader, votersUpTo(3))
+		c := bootstrap(t, explain.NoRule, votersUpTo(3))
 		n := follower(c, 1, 5)
 		e := raft.Entry{Term: 5, Index: 2, Type: raft.EntryConfChange, Data: change(add(4)).Encode()}
 		calls := []raft.Message{

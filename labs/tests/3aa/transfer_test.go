@@ -25,6 +25,9 @@ func transfer(n *node, to uint64) {
 func leads(c *cluster, id, term uint64) {
 	c.T.Helper()
 	n := c.Node(id)
+	if c.Rule != electsTarget {
+		c = c.Citing(explain.NoRule) // breaking any of several rules may end with the wrong leader
+	}
 	c.Check(n.Role() == raft.StateLeader && n.Term() == term, fmt.Sprintf("node %d is the leader of term %d", id, term),
 		"node %d is a %v in term %d", id, n.Role(), n.Term())
 }
@@ -35,7 +38,11 @@ func dropsProposals(n *node) {
 	last := n.LastIndex()
 	err := n.Propose([]byte("meanwhile"))
 	n.Cluster.Logf("node %d: Propose(\"meanwhile\")", n.ID)
-	n.Cluster.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s",
+	rule := noProposals
+	if n.Status().Transferee == raft.None {
+		rule = explain.NoRule
+	}
+	n.Cluster.Citing(rule).Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s",
 		explain.Mismatch(err, raft.ErrProposalDropped))
 	n.Cluster.Check(n.LastIndex() == last, "the log doesn't grow", "it grew from %d to %d", last, n.LastIndex())
 }
@@ -300,7 +307,7 @@ func TestTransferTargetMustBeVoter(t *testing.T) {
 	transfer(leader, 3)
 	err := leader.TransferLeader(4)
 	c.Logf("node 1: TransferLeader(4) -> %s", explain.Error(err))
-	c.Check(leader.Status().Transferee == 3, "the transfer to node 3 continues",
+	c.Citing(explain.NoRule).Check(leader.Status().Transferee == 3, "the transfer to node 3 continues",
 		"the target is %d", leader.Status().Transferee)
 }
 

@@ -282,6 +282,9 @@ func TestJointCommit(t *testing.T) {
 		leader.MustPropose("x")
 		c.Run()
 		commits := committed(leader) > before
+		if len(leader.Status().ConfState.VotersOutgoing) == 0 {
+			c.Rule = leaves // the leader has left a configuration that only the caller may leave
+		}
 		c.Check(commits == tt.want, fmt.Sprintf("committed without %v: %v", tt.cut, tt.want),
 			"committed %d, was %d", committed(leader), before)
 	}
@@ -448,7 +451,7 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 // A leader steps down unless a quorum has responded recently. For its first election timeout, a new
 // member is treated as having responded, which gives it time to start.
 func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
-	c := bootstrap(t, outside, votersUpTo(1))
+	c := bootstrap(t, explain.NoRule, votersUpTo(1))
 	leader := c.Elect(1)
 	c.Tick(5)
 	leader.MustChange(add(2))
@@ -459,7 +462,7 @@ func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
 
 // A change drops the lease, which was granted by a quorum of the old configuration.
 func TestChangeDropsLease(t *testing.T) {
-	c := bootstrap(t, follows, votersUpTo(3), with(raft.Config{ReadMode: raft.ReadLease}))
+	c := bootstrap(t, explain.NoRule, votersUpTo(3), with(raft.Config{ReadMode: raft.ReadLease}))
 	leader := c.Elect(1)
 	c.Tick(2)
 	c.Check(leader.InLease(), "node 1 has a lease", "InLease is false")
@@ -476,7 +479,8 @@ func TestLeaderRemovesItself(t *testing.T) {
 	leader.MustChange(removal(1))
 	c.Run()
 	lead := c.Node(2).Lead()
-	c.Check(lead == 2 || lead == 3, "node 2 or 3 becomes the leader immediately", "the leader is %d", lead)
+	c.Citing(explain.NoRule).Check(lead == 2 || lead == 3, "node 2 or 3 becomes the leader immediately",
+		"the leader is %d", lead)
 	c.Tick(3)
 	checkConf(c, voters(2, 3), 2, 3)
 	c.Tick(40)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
@@ -93,6 +94,9 @@ func TestChangesReachAllReplicas(t *testing.T) {
 		for _, p := range r.Peers {
 			s := c.Store(p.StoreID)
 			v, rec := s.View(), record(s)
+			if v.Peer != p {
+				c.Rule = explain.NoRule // the store's earlier peer is in the way
+			}
 			c.Check(v.Region.Epoch == epoch && members(v.Region) == tt.members,
 				fmt.Sprintf("store %d publishes epoch %v and the same members", s.ID, epoch), "%v: %s",
 				v.Region.Epoch, members(v.Region))
@@ -111,7 +115,7 @@ func TestChangesReachAllReplicas(t *testing.T) {
 // Views, records and messages share the Region.Peers slice, so a change must build a new slice
 // instead of modifying the old one.
 func TestPublishedRegionNeverChanges(t *testing.T) {
-	c := newCluster(t, sameEverywhere, storetest.Options{})
+	c := newCluster(t, explain.NoRule, storetest.Options{})
 	leader := c.Elect(1)
 	for _, tt := range []struct {
 		kind raft.ConfChangeType
@@ -232,7 +236,7 @@ func TestChangeOfAnotherEpochChangesNothing(t *testing.T) {
 // A split doesn't affect membership, so a change proposed at a different Version still applies.
 func TestChangeOfAnotherVersionIsApplied(t *testing.T) {
 	// The first cluster is only used to produce the entry: a change proposed after a split.
-	c := newCluster(t, oneWins, storetest.Options{})
+	c := newCluster(t, explain.NoRule, storetest.Options{})
 	leader := c.Elect(2)
 	c.MustSucceed(leader.Split(1, "g"))
 	change(leader, addNode, storetest.Peer(1, 4))

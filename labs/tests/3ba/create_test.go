@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
@@ -43,7 +44,7 @@ func TestNewPeerGetsTheData(t *testing.T) {
 }
 
 func TestMessagesForOtherStoresAreRefused(t *testing.T) {
-	c := newCluster(t, created, storetest.Options{})
+	c := newCluster(t, explain.NoRule, storetest.Options{})
 	c.Network = storetest.DropAll
 	s := c.Store(3)
 	mustBe(c, accepted, deliver(s, heartbeat(storetest.Peer(1, 3), firstEpoch)), "a message for the peer on store 3")
@@ -55,7 +56,7 @@ func TestMessagesForOtherStoresAreRefused(t *testing.T) {
 
 // Every epoch change takes a log entry, so no correct peer can reach an epoch this high.
 func TestEpochFarAheadIsRefused(t *testing.T) {
-	c := newCluster(t, created, storetest.Options{})
+	c := newCluster(t, explain.NoRule, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
 	leader.MustPut("k", "v")
 	c.Tick(1)
@@ -196,7 +197,7 @@ func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 // A store has one log per region, so it creates a new peer only after removing the destroyed peer's
 // log. The test delays that removal by holding back the data sync.
 func TestNewPeerWaitsUntilOldLogIsRemoved(t *testing.T) {
-	c := newCluster(t, neverReturns, storetest.Options{})
+	c := newCluster(t, explain.NoRule, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
 	putMany(leader, 5)
 	s.HoldJobs = simstore.Is[store.SyncData]

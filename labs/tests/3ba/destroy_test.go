@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
@@ -217,7 +218,7 @@ func TestRequestsEndWithTheirPeer(t *testing.T) {
 	change(next, removeNode, storetest.Peer(1, 1))
 	old.Deliver(store.CurrentRegion{Region: next.View().Region})
 	c.Run()
-	c.Check(old.Core.Stats().Peers == 0, "store 1 destroys its peer", "%s", old)
+	c.Citing(explain.NoRule).Check(old.Core.Stats().Peers == 0, "store 1 destroys its peer", "%s", old)
 	_, undetermined := storetest.ErrorAs[*region.UndeterminedError](put)
 	c.Check(undetermined, "the write fails with UndeterminedError", "%s", put)
 	_, busy := storetest.ErrorAs[*region.BusyError](read)

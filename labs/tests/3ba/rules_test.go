@@ -144,6 +144,9 @@ func deliver(s *storetest.Store, m replica.Message) replica.Reason {
 // delivered message and is used to start the sentence in the failure report.
 func mustBe(c *storetest.Cluster, want, got replica.Reason, message string) {
 	c.T.Helper()
+	if got != accepted {
+		c = c.Citing(explain.NoRule) // the rules say only when a message must be refused
+	}
 	name := func(r replica.Reason) string {
 		if r == accepted {
 			return "accepted"

@@ -12,22 +12,13 @@ import (
 // rules maps the simulator's invariants to the rules of this stage. When an invariant is violated,
 // the report begins with the corresponding rule.
 var rules = map[string]string{
-	"valid-entry":          sameEverywhere.Headline(),
-	"epoch":                sameEverywhere.Headline(),
-	"durable":              recorded.Headline(),
-	"restart":              recorded.Headline(),
 	"replicas-equal":       sameEverywhere.Headline(),
 	"data-removed":         nothingLeft.Headline(),
 	"range":                nothingLeft.Headline(),
-	"one-answer":           answered.Headline(),
-	"one-lease":            answered.Headline(),
-	"stop":                 logGoesLast.Headline(),
 	"log-kept":             logGoesLast.Headline(),
 	"acknowledged-applied": together.Headline(),
 	"state-machine-safety": together.Headline(),
 	"linearizable":         together.Headline(),
-	"liveness":             together.Headline(),
-	"converge":             together.Headline(),
 }
 
 // Peers move to extra stores and are destroyed while stores crash.

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/replica"
@@ -50,10 +51,11 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 		}
 		got := replica.SplitRegion(old, regions)
 
+		rule := covered
 		check := func(ok bool, want, format string, args ...any) {
 			t.Helper()
 			if !ok {
-				covered.Failed(t, fmt.Sprintf("SplitRegion of region 2 %v at %q", old.Range, tt.keys), want,
+				rule.Failed(t, fmt.Sprintf("SplitRegion of region 2 %v at %q", old.Range, tt.keys), want,
 					fmt.Sprintf(format, args...))
 			}
 		}
@@ -64,6 +66,7 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 		check(slices.IsSorted(order) && len(got) == 1+len(tt.keys),
 			"first the rest of region 2, then the new regions", "regions %v", order)
 		check(format(slices.Clone(got)) == tt.want, tt.want, "%s", format(slices.Clone(got)))
+		rule = explain.NoRule
 		check(slices.Equal(got[0].Peers, peers) && slices.Equal(got[0].Merged, old.Merged),
 			"region 2 keeps everything but its end and Version",
 			"%+v", got[0])
@@ -274,7 +277,8 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	c.Tick(10)
 	c.Check(request.OK(), "the split succeeds", "%s", request)
 	for _, id := range []uint64{1, 2} {
-		c.Check(leader.View(id).LeaseUntil > 0, fmt.Sprintf("then region %d has a lease again", id), "%s", leader)
+		c.Citing(explain.NoRule).Check(leader.View(id).LeaseUntil > 0,
+			fmt.Sprintf("then region %d has a lease again", id), "%s", leader)
 	}
 }
 

@@ -52,7 +52,7 @@ func TestLogIsDurableBeforeRecord(t *testing.T) {
 		}
 	}
 	c.MustSucceed(leader.Split(1, "g"))
-	c.Check(!s.Running(), "store 2 writes region 2's record and crashes", "%s", s)
+	c.Citing(explain.NoRule).Check(!s.Running(), "store 2 writes region 2's record and crashes", "%s", s)
 	c.After = nil
 	s.Start()
 	state := s.LogState(2)
@@ -162,7 +162,7 @@ func testVoteOfPeerWithoutData(t *testing.T, restarts bool) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if p, ok := e.(store.Publish); ok && s.ID == 4 {
 			for _, v := range p.Views {
-				c.Check(v.Region.ID != 2 || v.Term >= 9,
+				c.Citing(ownLog).Check(v.Region.ID != 2 || v.Term >= 9,
 					"the published term of region 2 is at least 9", "it is %d", v.Term)
 			}
 		}

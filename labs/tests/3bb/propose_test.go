@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/store"
@@ -95,7 +96,7 @@ func TestLargestSplitsAreAccepted(t *testing.T) {
 
 // A leader doesn't propose anything during a leadership transfer.
 func TestSplitDuringLeadershipTransferIsRefused(t *testing.T) {
-	c := newCluster(t, possible, storetest.Options{})
+	c := newCluster(t, explain.NoRule, storetest.Options{})
 	leader := c.Elect(1)
 	c.Network = storetest.DropTypes(raft.MsgTimeoutNow)
 	c.MustSucceed(leader.TransferLeader(c.Store(2)))
@@ -144,6 +145,7 @@ func TestSplitBehindMembershipChangeChangesNothing(t *testing.T) {
 	behind := splitInto(leader, leader.Context(), newRegion(9, "g", 91, 92, 93, 94))
 	c.Tick(2)
 	c.Check(promoted.OK(), "the change succeeds", "%s", promoted)
+	c.Check(!behind.OK(), "the split fails", "%s", behind)
 	mustNameAll(behind)
 	for _, s := range c.Stores {
 		mustHave(s, `1 ["", end)`)

@@ -78,8 +78,10 @@ func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 			continue
 		}
 		var records, views []region.Region
+		hasLeft := false // the store was removed from a region, so a gap proves nothing
 		for _, id := range slices.Sorted(maps.Keys(s.Views)) {
 			v, rec := s.Views[id], record(s, id)
+			hasLeft = hasLeft || v.Removed
 			if v.Removed || len(v.Region.Peers) == 0 {
 				continue
 			}
@@ -103,6 +105,9 @@ func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 				rec.ConfState.Voters)
 		}
 
+		if hasLeft {
+			continue
+		}
 		c.Rule = covered
 		c.Check(partitions(views), fmt.Sprintf("store %d publishes each key in one region", s.ID), "%s", format(views))
 		c.Check(partitions(records), fmt.Sprintf("store %d records each key in one region", s.ID),

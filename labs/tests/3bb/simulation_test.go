@@ -13,23 +13,13 @@ import (
 // the report begins with the corresponding rule.
 var rules = map[string]string{
 	"coverage":             covered.Headline(),
-	"range":                covered.Headline(),
-	"valid-entry":          covered.Headline(),
 	"epoch":                newer.Headline(),
-	"replicas-equal":       covered.Headline(),
-	"restart":              atomic.Headline(),
 	"durable":              ownLog.Headline(),
-	"log-kept":             ownLog.Headline(),
-	"stop":                 ownLog.Headline(),
 	"fresh":                leaseEnds.Headline(),
-	"one-lease":            leaseEnds.Headline(),
-	"one-answer":           rerouted.Headline(),
 	"acknowledged-applied": together.Headline(),
 	"copies":               together.Headline(),
 	"state-machine-safety": together.Headline(),
 	"linearizable":         together.Headline(),
-	"liveness":             together.Headline(),
-	"converge":             together.Headline(),
 }
 
 // One region splits into as many as ten while peers move and stores crash.

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
@@ -176,7 +177,7 @@ func waitsForFirstSnapshot(t *testing.T) {
 
 	// Region 1 must stay at its initial applied index, 5.
 	commit(s, 1, takeOver(9))
-	c.Check(s.Applied(1).Index == 5 && s.LogState(2).Hard.Commit == 0,
+	c.Citing(explain.NoRule).Check(s.Applied(1).Index == 5 && s.LogState(2).Hard.Commit == 0,
 		"region 1 waits, and region 2 commits nothing", "%s", s)
 }
 
@@ -214,7 +215,8 @@ func waitsForInstallation(t *testing.T) {
 	leader.MustPut("b", "new")
 	c.MustSucceed(leader.Merge(2, 1))
 	c.Tick(1)
-	c.Check(s.LogState(2).Hard.Commit < putIndex, "on store 3, region 1 waits and region 2 commits nothing", "%s", s)
+	c.Citing(explain.NoRule).Check(s.LogState(2).Hard.Commit < putIndex,
+		"on store 3, region 1 waits and region 2 commits nothing", "%s", s)
 
 	jobs[0].Finish()
 	c.Tick(2) // the source applies its log, and then the target merges

@@ -131,7 +131,7 @@ func TestFrozenSourceRefusesRequests(t *testing.T) {
 	c.Network = lose(1, 1, 2, 3)
 	merge := leader.Merge(2, 1)
 	c.Run()
-	c.MustWait(merge, "region 1 has no quorum")
+	c.Citing(ends).MustWait(merge, "region 1 has no quorum")
 	// The second round repeats the checks after a restart.
 	for range 2 {
 		mustFail[*region.BusyError](leader.Put("b", "3"))

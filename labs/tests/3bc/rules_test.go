@@ -201,7 +201,8 @@ func mustHaveMerged(s *storetest.Store, want string) {
 // mustHold fails the test unless the store has exactly the given key-value pairs.
 func mustHold(s *storetest.Store, want string) {
 	s.Cluster.T.Helper()
-	s.Cluster.Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want), "%q",
+	s.Cluster.Citing(covered).Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want),
+		"%q",
 		s.Pairs())
 }
 
@@ -218,7 +219,11 @@ func mustBe(s *storetest.Store, e region.Epoch, isFrozen bool) {
 	rec := record(s, 2)
 	rightEpoch := s.View(2).Region.Epoch == e && rec.Region.Epoch == e
 	merging := rec.Merging != nil
-	s.Cluster.Check(rightEpoch && merging == isFrozen && len(rec.ConfState.Voters) > 0,
+	c := s.Cluster
+	if merging == isFrozen && !isFrozen {
+		c = c.Citing(explain.NoRule) // no rule says which epoch a rollback leaves
+	}
+	c.Check(rightEpoch && merging == isFrozen && len(rec.ConfState.Voters) > 0,
 		fmt.Sprintf("region 2 on store %d has epoch %v and its voters; frozen: %t", s.ID, e, isFrozen),
 		"it has published epoch %v and recorded epoch %v, voters %v and merge %+v",
 		s.View(2).Region.Epoch, rec.Region.Epoch, rec.ConfState.Voters, rec.Merging)

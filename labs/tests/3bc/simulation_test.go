@@ -12,16 +12,10 @@ import (
 // rules maps the simulator's invariants to the rules of this stage. When an invariant is violated,
 // the report begins with the corresponding rule. The key "" stands for all other safety invariants.
 var rules = map[string]string{
-	"coverage":       covered.Headline(),
-	"range":          covered.Headline(),
-	"valid-entry":    covered.Headline(),
-	"epoch":          covered.Headline(),
-	"replicas-equal": covered.Headline(),
-	"restart":        atomic.Headline(),
-	"fresh":          leaseEnds.Headline(),
-	"one-answer":     ends.Headline(),
-	"converge":       ends.Headline(),
-	"":               together.Headline(),
+	"coverage":   covered.Headline(),
+	"fresh":      leaseEnds.Headline(),
+	"one-answer": ends.Headline(),
+	"":           together.Headline(),
 }
 
 // Merges are committed and rolled back while stores crash and leaders serve lease reads.

@@ -243,7 +243,7 @@ func (m *model) within(keys region.Range) []cluster.RegionInfo {
 
 // predict returns what the view must do with a heartbeat. If refusals is nil, the view must accept
 // the heartbeat, and its result must equal want. Otherwise the view must return one of the
-// refusals. predict also sets m.Rule to the rule that applies.
+// refusals. predict also sets m.Rule to the rule that requires the refusal, if any.
 func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, refusals []string) {
 	r := info.Region
 	old, known := m.view[r.ID]
@@ -254,12 +254,11 @@ func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, 
 
 	// The heartbeat replaces any other regions it overlaps, unless one of them has an equal or
 	// higher Version.
-	m.Rule = newest
 	for _, other := range m.within(r.Range) {
 		if o := other.Region; o.ID != r.ID {
-			m.Rule = disjoint
 			want.Removed = append(want.Removed, o.ID)
 			if o.Epoch.Version >= r.Epoch.Version {
+				m.Rule = disjoint
 				refusals = []string{"stale"}
 			}
 		}
@@ -294,12 +293,12 @@ func contradicts(a, b region.Region) bool {
 
 // deliver sends a heartbeat to both the view and the model, then compares the two.
 func (m *model) deliver(info cluster.RegionInfo) {
-	want, refusals := m.predict(info)
-
+	m.Rule = explain.NoRule
 	m.Logf("heartbeat of %s", format(info))
 	unchanged := m.Unchanged("the heartbeat", info)
 	result, got := m.send(info)
 	unchanged()
+	want, refusals := m.predict(info)
 	if refusals != nil {
 		m.Check(slices.Contains(refusals, got), strings.Join(refusals, " or "), "%s", got)
 	} else {
@@ -311,7 +310,8 @@ func (m *model) deliver(info cluster.RegionInfo) {
 	}
 
 	allKeys := region.Range{}
-	const noLimit = 9999 // exceeds the region count in every case
+	const noLimit = 9999    // exceeds the region count in every case
+	m.Rule = explain.NoRule // the update or the scan may be wrong
 	m.same(m.within(allKeys), m.ScanRegions(allKeys, noLimit), "the view")
 	m.Rule = reported
 	if refusals == nil {

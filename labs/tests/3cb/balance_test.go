@@ -146,7 +146,7 @@ func TestStoreReceivesFewReplicasAtATime(t *testing.T) {
 			h.require(limited, got <= 2, fmt.Sprintf("at most 2 replicas being added to store %d", info.Store.ID),
 				"%d", got)
 		}
-		h.require(limited, adding[joined] == 2, "2 replicas being added to the new store", "%d", adding[joined])
+		h.require(even, adding[joined] == 2, "2 replicas being added to the new store", "%d", adding[joined])
 	}
 }
 

@@ -68,7 +68,7 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	input := explain.Input(key)
 	unchanged := h.Unchanged("the buffer holding the key", input)
 	encoded := memcomparable.Encode(input)
-	h.Rule = sorted
+	h.Rule = explain.NoRule // the format is a detail of the contract
 	groups := len(key)/8 + 1
 	lastMarker := 0xf7 + len(key)%8
 	h.Check(len(encoded) == 9*groups && int(encoded[len(encoded)-1]) == lastMarker,
@@ -79,7 +79,6 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	rest := explain.Pick(c, "", "\x00", "\xff", "12345678\xff", "\x00\x00\x00\x00\x00\x00\x00\x00\xf7")
 	stored := string(encoded) + rest
 	clear(encoded) // the caller may do this
-	h.Rule = copies
 	unchanged()
 
 	decode := func(text string) (key, rest string, err error) {
@@ -116,7 +115,7 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) {
 	h.Logf("NewKey(%q).At(%d); NewKey(%q).At(%d)", a, aTS, b, bTS)
 	key := inputKey(a)
-	h.Rule = copies
+	h.Rule = explain.NoRule
 	unchanged := h.Unchanged("the buffer holding the key", key)
 	first := key.At(aTS)
 	second := mvcc.NewKey([]byte(b)).At(bTS)
@@ -126,6 +125,7 @@ func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) 
 	want := cmp.Or(strings.Compare(a, b), cmp.Compare(bTS, aTS))
 	h.Check(bytes.Compare(first, second) == want, fmt.Sprint("bytes.Compare returns ", want),
 		"%x and %x", first, second)
+	h.Rule = explain.NoRule
 	h.Check(fmt.Sprintf("%x", first) == fmt.Sprintf("%x%016x", key, ^aTS),
 		"the encoded key and the inverted timestamp", "%x", first)
 	back, ok := mvcc.KeyOf(engine.Write, first)
@@ -227,7 +227,7 @@ func TestGeneratedHistories(t *testing.T) {
 
 		h.read()
 		h.reader.Close()
-		h.Rule = cheap
+		h.Rule = explain.NoRule
 		h.Check(h.disk.Open == 0, "Reader.Close closes all iterators", "%d are open", h.disk.Open)
 	})
 }
@@ -352,9 +352,10 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 	}
 
 	var read comparison
-	h.Rule = asOf
+	h.Rule = explain.NoRule
 	switch call {
 	case "Get":
+		h.Rule = asOf
 		value, read = compareGet(reader, key, records, ts)
 	case "Newest":
 		read = compareVersion(reader.Newest, key, records, ts, func(record) bool { return true })
@@ -368,7 +369,7 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 		read = compareOutcome(reader, key, records, ts)
 	}
 	h.checkComparison(read, records)
-	h.Rule = copies
+	h.Rule = explain.NoRule
 	unchanged()
 	return value
 }

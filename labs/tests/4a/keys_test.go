@@ -92,7 +92,7 @@ func TestEncodingIsTiKVs(t *testing.T) {
 		"abcdefgh":  "abcdefgh\xff\x00\x00\x00\x00\x00\x00\x00\x00\xf7",
 		"abcdefghi": "abcdefgh\xffi\x00\x00\x00\x00\x00\x00\x00\xf8",
 	}) {
-		h := newHarness(t, sorted)
+		h := newHarness(t, explain.NoRule)
 		got := h.encode(key)
 		h.Check(string(got) == want, fmt.Sprintf("%x", want), "%x", got)
 	}
@@ -179,7 +179,7 @@ func TestVersionsOfAKeyAreTogetherNewestFirst(t *testing.T) {
 func TestStoredKeyIsDividedAgain(t *testing.T) {
 	for _, key := range []string{"a", "abcdefgh", "\xff"} {
 		for _, ts := range []uint64{0, 1, 1 << 63, math.MaxUint64} {
-			h := newHarness(t, newestFirst)
+			h := newHarness(t, explain.NoRule)
 			h.write(key, ts, mvcc.Write{Kind: mvcc.KindPut, StartTS: 7, ShortValue: []byte("v")})
 			h.Logf("WalkVersions")
 			var found []string

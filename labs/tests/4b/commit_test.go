@@ -34,10 +34,10 @@ func TestEachKindOfChangeIsCommitted(t *testing.T) {
 		prewrite 10 a=1 b= c=long      -> ok
 		commit 10 15 a b c             -> ok
 		get 20 b                       ->
-		long-values                    -> 1
+		long-values                    -> 1  (no rule)
 		prewrite 20 -a =b              -> ok
 		commit 20 25 a b               -> ok
-		get 30 a                       -> none
+		get 30 a                       -> none  (no rule)
 		get 30 b                       ->
 		records a                      -> 25:delete@20 15:put@10
 		records b                      -> 25:lock@20 15:put@10`)
@@ -50,7 +50,7 @@ func TestShortValueIsInTheLock(t *testing.T) {
 		prewrite 10 a=255-bytes        -> ok
 		long-values                    -> 0
 		prewrite 10 b=256-bytes        -> ok
-		long-values                    -> 1`)
+		long-values                    -> 1  (no rule)`)
 }
 
 func TestKeysAreCommittedOneByOne(t *testing.T) {
@@ -132,19 +132,19 @@ func TestCommitBelowAReaderFails(t *testing.T) {
 		get 19 a                       -> none
 		commit 10 19 a                 -> CommitTSExpired(20)
 		records a                      -> locked:put@10
-		commit 10 20 a                 -> ok
+		commit 10 20 a                 -> ok  (no rule)
 		get 20 a                       -> 1`)
 }
 
 func TestRequestLocksAllKeysOrNone(t *testing.T) {
 	script.Play(t, allOrNone, `
 		prewrite 10 b=1 d=1            -> ok
-		prewrite 20 a=2 b=2 c=2 d=2    -> b:KeyIsLocked(10) d:KeyIsLocked(10)
+		prewrite 20 a=2 b=2 c=2 d=2    -> b:KeyIsLocked(10) d:KeyIsLocked(10)  (no rule)
 		records a                      ->
 		records c                      ->
 		prewrite 30 e=1                -> ok
 		commit 30 35 e                 -> ok
-		prewrite 25 f=2 e=2            -> WriteConflict(Optimistic, 35)
+		prewrite 25 f=2 e=2            -> WriteConflict(Optimistic, 35)  (no rule)
 		records f                      ->
 		# the first conflict decides, whatever the other keys are
 		prewrite 40 g=1                -> ok
@@ -167,7 +167,7 @@ func TestVersionAtTheStartIsNoConflict(t *testing.T) {
 	script.Play(t, conflicts, `
 		prewrite 10 a=1                -> ok
 		commit 10 20 a                 -> ok
-		prewrite 20 a=2                -> ok
+		prewrite 20 a=2                -> ok  (no rule)
 		get 20 a                       -> KeyIsLocked(20)`)
 }
 
@@ -198,8 +198,8 @@ func TestInsertNeedsAKeyWithoutAValue(t *testing.T) {
 		prewrite 20 !a                 -> AlreadyExist
 		prewrite 20 -a                 -> ok
 		commit 20 25 a                 -> ok
-		prewrite 30 !a +b=1            -> ok
-		records a                      -> 25:delete@20 15:put@10
+		prewrite 30 !a +b=1            -> ok  (no rule)
+		records a                      -> 25:delete@20 15:put@10  (no rule)
 		prewrite 30 +a=3               -> ok
 		commit 30 35 a b               -> ok
 		get 40 a                       -> 3

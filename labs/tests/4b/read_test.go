@@ -21,7 +21,7 @@ import (
 
 // The test stores the version directly, so it doesn't depend on any other function in the stage.
 func TestReadWithoutLocks(t *testing.T) {
-	h := explain.History{T: t, Rule: visible}
+	h := explain.History{T: t, Rule: explain.NoRule}
 	s := scripttest.New(t)
 	h.Logf("the store has a=1, committed at 15")
 	batch := new(engine.Batch)
@@ -40,7 +40,7 @@ func TestReadWithoutLocks(t *testing.T) {
 func TestLockStopsAReadAboveItsStart(t *testing.T) {
 	script.Play(t, waits, `
 		prewrite 10 a=1 b=2            -> ok
-		get 9 b                        -> none
+		get 9 b                        -> none  (no rule)
 		get 10 b                       -> KeyIsLocked(10)
 		get 20 b                       -> KeyIsLocked(10)
 		get 20 a                       -> KeyIsLocked(10)
@@ -51,8 +51,8 @@ func TestLockOfADeleteStopsARead(t *testing.T) {
 	script.Play(t, waits, `
 		prewrite 10 a=1                -> ok
 		commit 10 15 a                 -> ok
-		prewrite 20 -a                 -> ok
-		get 19 a                       -> 1
+		prewrite 20 -a                 -> ok  (no rule)
+		get 19 a                       -> 1  (no rule)
 		get 20 a                       -> KeyIsLocked(20)`)
 }
 
@@ -73,7 +73,7 @@ func TestMinCommitTSLetsAReaderPass(t *testing.T) {
 	script.Play(t, passes, `
 		prewrite 10 a=1 --min-commit=30 -> ok
 		get 29 a                       -> none
-		get 30 a                       -> KeyIsLocked(10)`)
+		get 30 a                       -> KeyIsLocked(10)  (no rule)`)
 }
 
 func TestReadersPassResolvedTransactions(t *testing.T) {
@@ -107,7 +107,7 @@ func TestLatestReadPassesThePrimary(t *testing.T) {
 	script.Play(t, passes, `
 		prewrite 10 a=1 b=2            -> ok
 		get latest a                   -> none
-		get latest b                   -> KeyIsLocked(10)`)
+		get latest b                   -> KeyIsLocked(10)  (no rule)`)
 }
 
 // With async commit, a transaction is committed as soon as all keys are locked, so the primary's
@@ -119,7 +119,7 @@ func TestLatestReadWaitsForAnAsyncCommit(t *testing.T) {
 }
 
 func TestLockedErrorHasTheWholeLock(t *testing.T) {
-	h := explain.History{T: t, Rule: waits}
+	h := explain.History{T: t, Rule: explain.NoRule}
 	s := scripttest.New(t)
 	h.Logf("prewrite 10 a=1 b=2 -> %s", s.Do("prewrite 10 a=1 b=2"))
 	snap, err := s.Engine.Snapshot()

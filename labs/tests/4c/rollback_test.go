@@ -67,7 +67,7 @@ func TestRollbackKeepsACommitAtItsStart(t *testing.T) {
 		prewrite 10 a=1                -> ok
 		commit 10 20 a                 -> ok
 		rollback 20 a                  -> ok
-		records a                      -> 20:put@10+rollback
+		records a                      -> 20:put@10+rollback  (no rule)
 		get 20 a                       -> 1
 		prewrite 20 a=2                -> WriteConflict(SelfRolledBack, 20)
 		commit 10 20 a                 -> ok`)
@@ -84,7 +84,7 @@ func TestReadersPassRollbacks(t *testing.T) {
 		rollback 20 b                  -> ok
 		rollback 30 b                  -> ok
 		commit 10 15 b                 -> ok
-		get 40 b                       -> 1
+		get 40 b                       -> 1  (no rule)
 		scan 40                        -> a=1 b=1
 		scan 40 --reverse              -> b=1 a=1`)
 }
@@ -131,7 +131,7 @@ func TestResolveCommits(t *testing.T) {
 		prewrite 10 a=1 b=2 c=3        -> ok
 		commit 10 15 a                 -> ok
 		resolve 10 15                  -> ok
-		scan 30                        -> a=1 b=2 c=3
+		scan 30                        -> a=1 b=2 c=3  (no rule)
 		records b                      -> 15:put@10
 		# MaxTimestamp is a valid commit timestamp
 		prewrite 40 d=4                -> ok
@@ -139,7 +139,7 @@ func TestResolveCommits(t *testing.T) {
 		# a pessimistic lock was no part of the commit: it leaves no record
 		lock 50 50 e                   -> none
 		resolve 50 55                  -> ok
-		records e                      ->`)
+		records e                      ->  (no rule)`)
 }
 
 func TestResolveRollsBack(t *testing.T) {

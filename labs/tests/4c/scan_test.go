@@ -79,6 +79,6 @@ func TestScanPassesLocksLikeARead(t *testing.T) {
 		scan 30 --resolved=20          -> a=1 b=2
 		scan 30 --ignore-locks         -> a=1 b=2
 		scan 30 --committed=20         -> a=1 d=4
-		scan 30 --committed=20 --keys  -> a d
+		scan 30 --committed=20 --keys  -> a d  (no rule)
 		scan latest                    -> a=1 b:KeyIsLocked(20) d:KeyIsLocked(20)`)
 }

@@ -31,7 +31,7 @@ func TestStatusOfEndedTransactions(t *testing.T) {
 func TestLiveTransactionStays(t *testing.T) {
 	script.Play(t, alive, `
 		prewrite 10s a=1               -> ok
-		status 10s a --now=10s         -> locked, min-commit 0
+		status 10s a --now=10s         -> locked, min-commit 0  (no rule)
 		status 10s a --now=11s --rollback -> locked, min-commit 0
 		commit 10s 12s a               -> ok`)
 }
@@ -39,17 +39,17 @@ func TestLiveTransactionStays(t *testing.T) {
 func TestExpiredTransactionIsRolledBack(t *testing.T) {
 	script.Play(t, alive, `
 		prewrite 10s a=1               -> ok
-		status 10s a --now=12s         -> rolled back TTLExpireRollback
-		records a                      -> 10s+0:rollback@10s+0
+		status 10s a --now=12s         -> rolled back TTLExpireRollback  (no rule)
+		records a                      -> 10s+0:rollback@10s+0  (no rule)
 		commit 10s 13s a               -> TxnLockNotFound`)
 }
 
 func TestTransactionWithoutATrace(t *testing.T) {
 	script.Play(t, alive, `
-		status 10 a                    -> TxnNotFound
+		status 10 a                    -> TxnNotFound  (no rule)
 		records a                      ->
 		status 10 a --rollback         -> rolled back LockNotExistRollback
-		prewrite 10 a=1                -> WriteConflict(SelfRolledBack, 10)
+		prewrite 10 a=1                -> WriteConflict(SelfRolledBack, 10)  (no rule)
 		# another transaction's lock says nothing about this one
 		prewrite 20 b=2                -> ok
 		status 10 b                    -> TxnNotFound
@@ -101,7 +101,7 @@ func TestLatestReadPassesWithoutAChange(t *testing.T) {
 func TestSecondaryIsNotTakenForThePrimary(t *testing.T) {
 	script.Play(t, primary, `
 		prewrite 10s b=1 --primary=a   -> ok
-		status 10s b --verify --now=99s -> PrimaryMismatch
+		status 10s b --verify --now=99s -> PrimaryMismatch  (no rule)
 		records b                      -> locked:put@10s+0
 		prewrite 10s a=1               -> ok
 		status 10s a --verify          -> locked, min-commit 0
@@ -115,21 +115,21 @@ func TestAsyncCommitIsNotDecidedByItsPrimary(t *testing.T) {
 		status 10s a --now=99s --rollback -> locked, min-commit 10s+1
 		status 10s a --caller=50s      -> locked, min-commit 10s+1
 		# a store has refused the async commit: the primary decides after all
-		status 10s a --now=99s --force-sync -> rolled back TTLExpireRollback`)
+		status 10s a --now=99s --force-sync -> rolled back TTLExpireRollback  (no rule)`)
 }
 
 func TestPessimisticLocksOfDeadClients(t *testing.T) {
 	script.Play(t, alive, `
 		lock 10s 10s a                 -> none
 		status 10s a --now=11s --pessimistic -> locked, min-commit 0
-		status 10s a --now=12s --pessimistic -> rolled back TTLExpirePessimisticRollback
+		status 10s a --now=12s --pessimistic -> rolled back TTLExpirePessimisticRollback  (no rule)
 		# the transaction may go on: there is no rollback
 		records a                      ->
-		status 10s a --rollback --pessimistic -> rolled back LockNotExistDoNothing
+		status 10s a --rollback --pessimistic -> rolled back LockNotExistDoNothing  (no rule)
 		records a                      ->
 		# a client that has found a lock with a value needs a decision
 		lock 20s 20s b                 -> none
-		status 20s b --now=22s         -> rolled back TTLExpireRollback
+		status 20s b --now=22s         -> rolled back TTLExpireRollback  (no rule)
 		records b                      -> 20s+0:rollback@20s+0
 		# the primary has a value by now
 		prewrite 30s c=1               -> ok

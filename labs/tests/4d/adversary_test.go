@@ -106,7 +106,7 @@ type adversary struct {
 // newAdversary returns an adversary whose first timestamp is 10, or 10000 in a large case. This
 // leaves lower timestamps for the older transactions whose locks the client encounters.
 func newAdversary(c *explain.Case) *adversary {
-	a := &adversary{History: explain.History{T: c, Rule: reported}, c: c, now: 9, attempt: -1}
+	a := &adversary{History: explain.History{T: c}, c: c, now: 9, attempt: -1}
 	a.size = explain.Grows(c, sizes...)
 	if c.Large() {
 		a.now = 9999
@@ -125,7 +125,9 @@ func (a *adversary) begin() *percolator.Transaction {
 // require checks that the last call is the right one.
 func (a *adversary) require(rule explain.Rule, ok bool, want string) {
 	a.Rule = rule
-	a.Check(ok, want, "the last line above")
+	if !ok {
+		a.Check(false, want, "%s", a.LastStep())
+	}
 }
 
 // call logs a call and checks that the client is allowed to continue at all.
@@ -158,6 +160,7 @@ func (a *adversary) checkError(err error) {
 	a.Rule = reported
 	switch {
 	case a.failure == nil:
+		a.Rule = explain.NoRule
 		a.Check(err == nil, "no error", "%s", explain.Error(err))
 	case a.failure == errMayNotWait:
 		a.Rule = patient

@@ -25,7 +25,7 @@ func (r *recorder) requireNoError(err error) {
 }
 
 func TestPrimaryIsCommittedBetweenTheOthers(t *testing.T) {
-	r := newRecorder(t, primaryFirst)
+	r := newRecorder(t, explain.NoRule)
 	r.requireNoError(r.write(percolator.TwoPhase, "a1", "a2", "b"))
 	r.requireCalls(`
 		timestamp 1
@@ -99,7 +99,7 @@ func TestAsyncCommitTakesTheGreatestTimestampOfTheStores(t *testing.T) {
 
 // A reader at timestamp 2 has read past the primary's lock, so the transaction must commit above 2.
 func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
-	r := newRecorder(t, later)
+	r := newRecorder(t, explain.NoRule)
 	r.commitPrimary = func(commitTS uint64) error {
 		if commitTS == 2 {
 			return expiredAt(2, 3)
@@ -122,7 +122,7 @@ func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
 // client needs a commit timestamp and waits until it gets 4. Then the primary requires at least 6,
 // and the client waits again.
 func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
-	r := newRecorder(t, later)
+	r := newRecorder(t, explain.NoRule)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
 		result := r.prewriteAll(req)
 		result.Parts[0].MinCommitTS = 0
@@ -154,7 +154,7 @@ func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 
 // The prewrite locks "a" but hits a conflict on "b", so "a" must be rolled back.
 func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
-	r := newRecorder(t, cleansUp)
+	r := newRecorder(t, honest)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
 		firstKey := percolator.Part{Mutations: req.Mutations[:1]}
 		return percolator.Prewritten{Parts: []percolator.Part{firstKey}}, errConflict
@@ -162,6 +162,7 @@ func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 	err := r.write(percolator.TwoPhase, "a", "b")
 	r.require(errors.As(err, new(*txn.WriteConflictError)), "WriteConflictError", "%s",
 		explain.Mismatch(err, errConflict))
+	r.rule = cleansUp
 	if last := len(r.calls) - 1; r.calls[last] == "roll back b" { // unnecessary but harmless
 		r.calls = r.calls[:last]
 	}
@@ -173,7 +174,7 @@ func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 }
 
 func TestLostPrewriteIsRolledBackOnAllKeys(t *testing.T) {
-	r := newRecorder(t, cleansUp)
+	r := newRecorder(t, honest)
 	r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
 		return percolator.Prewritten{Unanswered: true}, errCluster
 	}
@@ -181,6 +182,7 @@ func TestLostPrewriteIsRolledBackOnAllKeys(t *testing.T) {
 	r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
 		"the cluster's error, not ErrUndetermined", "%s",
 		explain.Mismatch(err, errCluster))
+	r.rule = cleansUp
 	r.requireCalls(`
 		timestamp 1
 		prewrite a b, primary a
@@ -190,11 +192,12 @@ func TestLostPrewriteIsRolledBackOnAllKeys(t *testing.T) {
 }
 
 func TestRefusedCommitIsRolledBack(t *testing.T) {
-	r := newRecorder(t, cleansUp)
+	r := newRecorder(t, honest)
 	r.commitPrimary = func(uint64) error { return errNoLock }
 	err := r.write(percolator.TwoPhase, "a", "b")
 	r.require(errors.As(err, new(*txn.TxnLockNotFoundError)), "TxnLockNotFoundError", "%s",
 		explain.Mismatch(err, errNoLock))
+	r.rule = cleansUp
 	r.requireCalls(`
 		timestamp 1
 		prewrite a b, primary a
@@ -301,7 +304,7 @@ func TestRefusedPrewriteIsNotUndetermined(t *testing.T) {
 }
 
 func TestPrewriteResolvesLocksAndTriesTheRestAgain(t *testing.T) {
-	r := newRecorder(t, resolves)
+	r := newRecorder(t, explain.NoRule)
 	r.now = 9 // transaction 7 is older
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "b", mvcc.KindPut)}
 	r.status = always(txn.Status{CommitTS: 8})

@@ -80,6 +80,7 @@ func TestGeneratedReads(t *testing.T) {
 			}
 			a.require(ownWrites, len(a.left) == 0, "the client reads "+list(a.left))
 			a.Check(fmt.Sprintf("%q", got) == fmt.Sprintf("%q", a.values), fmt.Sprintf("%q", a.values), "%q", got)
+			a.Rule = keepsKeys
 			unchanged()
 		}
 	})
@@ -139,6 +140,7 @@ func TestGeneratedCommits(t *testing.T) {
 		a.failure = percolator.ErrEnded
 		a.Logf("BatchGet(a)")
 		_, err = core.BatchGet(c.Context(), [][]byte{[]byte("a")})
+		a.Rule = explain.NoRule
 		a.Check(errors.Is(err, percolator.ErrEnded), "ErrEnded", "%s", explain.Mismatch(err, percolator.ErrEnded))
 	})
 }

@@ -76,6 +76,7 @@ func TestTransactionReadsItsOwnWrites(t *testing.T) {
 		timestamp 1
 		get c at 1, past the locks of []`)
 
+	r.rule = explain.NoRule
 	core.Rollback()
 	_, err = core.BatchGet(t.Context(), bytesOf([]string{"c"}))
 	r.require(errors.Is(err, percolator.ErrEnded), "ErrEnded after the rollback", "%s",
@@ -83,7 +84,7 @@ func TestTransactionReadsItsOwnWrites(t *testing.T) {
 }
 
 func TestOnlyLockedKeysAreReadAgain(t *testing.T) {
-	r := newRecorder(t, resolves)
+	r := newRecorder(t, explain.NoRule)
 	r.values = map[string]string{"a": "1", "b": "2"}
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "b", mvcc.KindPut)}
 	r.status = always(txn.Status{CommitTS: 8})
@@ -166,7 +167,7 @@ func TestReaderWaitsForALiveTransaction(t *testing.T) {
 
 // The prewrite for the other transaction's primary may still be in flight.
 func TestReaderWaitsForAPrimaryThatIsNotThereYet(t *testing.T) {
-	r := newRecorder(t, patient)
+	r := newRecorder(t, explain.NoRule)
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "b", mvcc.KindPut)}
 	notFound := &txn.TxnNotFoundError{StartTS: 7, Primary: []byte("p")}
 	r.status = func(int) (txn.Status, error) { return txn.Status{}, notFound }
@@ -182,7 +183,7 @@ func TestReaderWaitsForAPrimaryThatIsNotThereYet(t *testing.T) {
 // Transaction 7 is alive, and transaction 8 has committed but left a lock behind. The client
 // resolves transaction 8's lock before waiting for transaction 7.
 func TestDeadTransactionIsEndedBeforeTheWait(t *testing.T) {
-	r := newRecorder(t, patient)
+	r := newRecorder(t, explain.NoRule)
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "a", mvcc.KindPut), lockOf(8, "b", mvcc.KindPut)}
 	r.status = func(check int) (txn.Status, error) {
 		if check == 1 {

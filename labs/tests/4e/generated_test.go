@@ -20,7 +20,7 @@ import (
 // Package txnmodel runs random commands and compares each result with a model of the contracts.
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4e", 400, func(c *explain.Case) {
-		txnmodel.Run(c, txnmodel.Rules{Lock: newest, Unlock: released, Reported: reported})
+		txnmodel.Run(c, "4e", exclusive, newest, ended, released, reported)
 	})
 }
 
@@ -190,6 +190,7 @@ func TestGeneratedQueues(t *testing.T) {
 				h.expect(fmt.Sprint("remove ", id), m.remove(id, string(h.added[id].Key)))
 			default: // "locked"
 				m.holder[key], m.woken[key] = ts, 0
+				h.Rule = explain.NoRule
 				h.expect(fmt.Sprint("locked ", key, " ", ts), "ok")
 			}
 			h.compareState(m, keys)
@@ -203,7 +204,7 @@ func (h *harness) compareState(m *model, keys []string) {
 	steps := h.Steps()
 	h.Rule = follows
 	h.expect("waits", h.waitsText(m.waits()))
-	h.Rule = byRank
+	h.Rule = explain.NoRule // any command may have left a wrong reservation
 	for _, key := range keys {
 		h.ForgetSteps(steps)
 		woken := h.added[m.woken[key]] // the zero Wait if the key is not reserved

@@ -50,6 +50,13 @@ func play(t *testing.T, rule explain.Rule, script string) {
 		line = strings.TrimSpace(line)
 		if line != "" && !strings.HasPrefix(line, "#") {
 			command, want, _ := strings.Cut(line, "->")
+			h.Rule = rule
+			if strings.HasPrefix(command, "remove") && strings.Contains(want, "wakes") {
+				h.Rule = passedOn
+				if strings.Contains(want, "none") {
+					h.Rule = explain.NoRule
+				}
+			}
 			h.expect(strings.TrimSpace(command), cmp.Or(strings.TrimSpace(want), "ok"))
 		}
 	}

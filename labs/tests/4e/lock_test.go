@@ -38,7 +38,7 @@ func TestLockReturnsTheNewestValue(t *testing.T) {
 		prewrite 26 -b                 -> ok
 		commit 26 27 b                 -> ok
 		# the transaction began before these commits
-		lock 10 30 a b x --values      -> 1 none none
+		lock 10 30 a b x --values      -> 1 none none  (no rule)
 		lock 10 30 c --values          ->
 		lock 10 30 d                   -> exists`)
 }
@@ -51,7 +51,7 @@ func TestNewerVersionNeedsANewTimestamp(t *testing.T) {
 		lock 10 24 b                   -> WriteConflict(PessimisticRetry, 25)
 		# a client may ask for a time before its start
 		lock 30 24 a                   -> WriteConflict(PessimisticRetry, 25)
-		lock 10 25 a --values          -> 1`)
+		lock 10 25 a --values          -> 1  (no rule)`)
 }
 
 // With --force, a newer version is not an error. The request locks the key at that version's commit
@@ -85,7 +85,7 @@ func TestLaterRequestRenewsTheLock(t *testing.T) {
 		# a request that is no later changes nothing
 		lock 10 20 a --min-commit=50   -> none
 		status 10 a                    -> locked, min-commit 0
-		prewrite 10 a?=1 --for-update=20 --expect=20 -> ok`)
+		prewrite 10 a?=1 --for-update=20 --expect=20 -> ok  (no rule)`)
 }
 
 // A reader raises the lock's MinCommitTS, and a heartbeat raises its time to live from 1 to 5

@@ -11,6 +11,7 @@ package stage5d_test
 import (
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/raftlog"
@@ -58,12 +59,16 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	c.Check(len(s.SnapshotFiles()) <= 2, "at most one snapshot per region is waiting",
 		"the files %v", s.SnapshotFiles())
 	finishJobs(s)
+	if s.Get("b") == storetest.NoValue {
+		c.Rule = explain.NoRule // a snapshot is lost, not overwritten
+	}
 	mustHold(s, "a=snapshot b=snapshot")
 	c.Check(len(s.SnapshotFiles()) == 0, "all snapshot files are deleted", "%v", s.SnapshotFiles())
 
 	// The next job must not bring the waiting snapshots back.
 	c.Before = func(_ *storetest.Store, e store.Effect) {
-		c.Check(!simstore.Is[store.Discard](e), "each snapshot is received once", "the store deletes a file again")
+		c.Citing(explain.NoRule).Check(!simstore.Is[store.Discard](e), "each snapshot is received once",
+			"the store deletes a file again")
 	}
 	commit(s, 1, put("a", "later"))
 	finishJobs(s)
@@ -119,6 +124,9 @@ func TestRemovedPeersLeaveNoData(t *testing.T) {
 		s.Deliver(store.CurrentRegion{Region: r})
 	}
 	finishJobs(s)
+	if s.Core.Stats().Peers > 0 {
+		c.Rule = explain.NoRule // the removal hasn't happened yet
+	}
 	c.Check(s.Get("a") == storetest.NoValue && s.Get("b") == storetest.NoValue, "store 2 has no pairs", "%s", s.Pairs())
 }
 

@@ -154,7 +154,11 @@ func mustHaveApplied(s *storetest.Store, regionID uint64) {
 	last := s.LogState(regionID).Last
 	data := s.Applied(regionID)
 	view := s.View(regionID).Applied
-	s.Cluster.Check(data == last && view == last,
+	c := s.Cluster
+	if data.Index == last.Index && view.Index == last.Index {
+		c = c.Citing(explain.NoRule) // only a term can be wrong
+	}
+	c.Check(data == last && view == last,
 		fmt.Sprintf("region %d has applied %s", regionID, storetest.FormatPosition(last)),
 		"its data is at %s, its view at %s", storetest.FormatPosition(data), storetest.FormatPosition(view))
 }

@@ -14,8 +14,6 @@ import (
 var rules = map[string]string{
 	"acknowledged-applied": written.Headline(),
 	"published-applied":    written.Headline(),
-	"fresh":                written.Headline(),
-	"log-kept":             written.Headline(),
 	"apply-order":          ordered.Headline(),
 	"one-answer":           reported.Headline(),
 	"data-removed":         exclusive.Headline(),

@@ -7,6 +7,7 @@ package stage5e_test
 import (
 	"testing"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/budget"
@@ -76,7 +77,7 @@ func TestBudgetOfOneBusyRegion(t *testing.T) {
 		Advice:    "The other regions can keep hibernating, and still need their store's heartbeats: see wake.",
 	}.Count(t, awake(c.Stores...))
 	c.Rule = failover
-	c.Check(heartbeatsOf(leader) == 20,
+	c.Citing(explain.NoRule).Check(heartbeatsOf(leader) == 20,
 		"20 heartbeats from store 1 in 40 ticks, however many turns it runs",
 		"%d", heartbeatsOf(leader))
 }

@@ -108,7 +108,8 @@ func TestSilentStoreWakesItsFollowers(t *testing.T) {
 	checkAwake(c.Store(2), 0, "store 1 has been silent for an election timeout, which tickRemotes notices")
 	c.Tick(electionTicks)
 	requests := len(c.SentBy(c.Store(2), raft.MsgPreVote)) + len(c.SentBy(c.Store(3), raft.MsgPreVote))
-	c.Check(requests > 0, "a campaign within two election timeouts of the crash, as without hibernation", "none")
+	c.Citing(clock).Check(requests > 0, "a campaign within two election timeouts of the crash, as without hibernation",
+		"none")
 	c.WaitForLeader().MustPut("k", "v")
 
 	// Two stores, each leading a region, go silent in the same tick.

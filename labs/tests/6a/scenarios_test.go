@@ -33,7 +33,8 @@ func (c *cluster) awaitLeader(g group) *host {
 // requireLeader fails the test unless the node is still the leader in the given term.
 func (c *cluster) requireLeader(leader *host, term uint64) {
 	if !leader.leader || leader.term != term {
-		c.fail(stable, fmt.Sprintf("node %d still leads term %d", leader.id, term), "it is in term %d", leader.term)
+		c.fail(stable, fmt.Sprintf("node %d still leads term %d", leader.id, term),
+			"term %d, leader: %t", leader.term, leader.leader)
 	}
 }
 

@@ -62,7 +62,7 @@ func TestFirstCommitterWins(t *testing.T) {
 		first.write(key, want[key]).mustCommit()
 		_, err := second.write("a", "second", "b", absent, "c", "second").commit()
 		c.require(conflicts, err != nil, "Commit fails", "no error")
-		c.begin().expect(truthful, "a", want["a"], "b", want["b"], "c", want["c"])
+		c.begin().expect(snapshot, "a", want["a"], "b", want["b"], "c", want["c"])
 
 		// The failed transaction must not leave anything that blocks the next writer.
 		c.load("a", "new", "b", "new", "c", "new")

@@ -58,18 +58,31 @@ func (c *Cluster) Logf(format string, args ...any) {
 //	nodes [1 3] are isolated
 var request = regexp.MustCompile(`^node \d+: \w+\(|^node \d+ crashes|^nodes .* isolated`)
 
-// LastSteps returns the most recent steps, one per line. If earlier steps are omitted, the result
-// begins with the test's last three requests.
+// LastSteps returns the most recent steps and the test's last three requests, one per line and in
+// order. A line says how many steps are left out at its place.
 func (c *Cluster) LastSteps() string {
 	const shownSteps, shownRequests = 20, 3
-	n := len(c.Steps)
-	if n <= shownSteps {
-		return strings.Join(c.Steps, "\n")
+	var lines []string // the newest first
+	requests, omitted := 0, 0
+	for i, step := range slices.Backward(c.Steps) {
+		isRequest := request.MatchString(step)
+		if isRequest {
+			requests++
+		}
+		isRecent := i >= len(c.Steps)-shownSteps
+		if isRecent || isRequest && requests <= shownRequests {
+			lines = append(lines, step)
+			omitted = 0
+			continue
+		}
+		if omitted > 0 {
+			lines = lines[:len(lines)-1]
+		}
+		omitted++
+		lines = append(lines, fmt.Sprintf("(%d earlier steps)", omitted))
 	}
-	requests := slices.DeleteFunc(slices.Clone(c.Steps), func(step string) bool { return !request.MatchString(step) })
-	requests = requests[max(0, len(requests)-shownRequests):]
-	heading := fmt.Sprintf("(the last %d of %d steps:)", shownSteps, n)
-	return strings.Join(slices.Concat(requests, []string{heading}, c.Steps[n-shownSteps:]), "\n")
+	slices.Reverse(lines)
+	return strings.Join(lines, "\n")
 }
 
 // logTick adds a tick to the report. Consecutive ticks share one line, such as "node 1: 3 ticks".
@@ -90,6 +103,13 @@ func (c *Cluster) logTick(who string) {
 	}
 	c.loggedTicks = 1
 	c.Logf("%s", line())
+}
+
+// Citing returns a copy of the cluster for one check that is about another rule than its test.
+func (c *Cluster) Citing(rule explain.Rule) *Cluster {
+	other := *c
+	other.Rule = rule
+	return &other
 }
 
 // Broken fails the test because the last step produced the wrong result. Notes may suggest a cause.

@@ -8,28 +8,20 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"tinykv/internal/explain"
 	"tinykv/raft"
 )
 
 var rule = explain.Rule{ID: "INV-9a.1", Says: "a rule"}
 
-func TestReportShowsLastRequestsAndSteps(t *testing.T) {
+func TestReportShowsStepsOnceAndInOrder(t *testing.T) {
 	c := New(t, rule)
-	c.Logf("node 1: TransferLeader(3)")
-	for i := range 29 {
-		c.Logf("step %d", i)
-	}
-	lines := strings.Split(c.LastSteps(), "\n")
-
-	// The report contains the request, a heading, and the last 20 steps.
-	correct := len(lines) == 1+1+20 &&
-		lines[0] == "node 1: TransferLeader(3)" &&
-		lines[1] == "(the last 20 of 30 steps:)" &&
-		lines[len(lines)-1] == "step 28"
-	if !correct {
-		t.Errorf("the report for 30 steps has %d lines:\n%s", len(lines), c.LastSteps())
-	}
+	recent := append(slices.Repeat([]string{"recent"}, 19), `node 1: Propose("x")`)
+	c.Steps = slices.Concat([]string{"old", "old", "node 1: TransferLeader(3)", "old", "old", "old"}, recent)
+	want := slices.Concat([]string{"(2 earlier steps)", "node 1: TransferLeader(3)", "(3 earlier steps)"}, recent)
+	assert.Equal(t, want, strings.Split(c.LastSteps(), "\n"))
 }
 
 func TestTicksAreCombined(t *testing.T) {

@@ -5,7 +5,7 @@
 // member.do. A function that "follows" a call updates the model as the contracts require for that
 // call. Where a contract leaves a choice, the model adopts the node's choice.
 //
-// Each check names the handout rules that require it: "2aa.6" stands for INV-2aa.6.
+// Each check names the handout rules that are broken if it fails: "2aa.6" stands for INV-2aa.6.
 
 package raftharness
 
@@ -85,6 +85,12 @@ const (
 
 func (m *member) leads() bool  { return m.now.SoftState.State == raft.StateLeader }
 func (m *member) last() uint64 { return uint64(len(m.log) - 1) }
+
+// starts reports whether the call being checked is NewRawNode.
+func (m *member) starts() bool { return m.before.ID == raft.None }
+
+// hasJustWon reports whether the call being checked has made the node the leader.
+func (m *member) hasJustWon() bool { return m.leads() && m.before.SoftState.State != raft.StateLeader }
 
 // quorumWithSelf reports whether the node and the members that satisfy a condition form a quorum.
 func (m *member) quorumWithSelf(holds func(id uint64) bool) bool {
@@ -228,7 +234,7 @@ func (m *member) campaign() {
 			m.counted = 0
 		}
 		if _, can := m.mayCampaign(); can && m.ticks >= m.noVoteBefore {
-			m.check(m.now.SoftState.State != raft.StateFollower, "2aa.7 2ac.9", "a campaign")
+			m.check(m.now.SoftState.State != raft.StateFollower, "", "a campaign")
 		}
 	})
 }
@@ -340,7 +346,7 @@ func (m *member) stepped(msg *raft.Message) {
 		}
 		m.check(m.now.HardState.Term >= m.term && follows, "2aa.1", "a follower in term %d", m.term)
 	case grantsPreVote && m.now.HardState.Vote != m.id: // a node that has won the pre-vote votes for itself
-		m.check(m.now.HardState.Term == m.term, "2aa.8 2aa.1 2ac.9",
+		m.check(m.now.HardState.Term == m.term, "2aa.8",
 			"it stays in term %d: a granted pre-vote carries a term that hasn't started", m.term)
 	}
 	m.steppedInTerm(msg, role, lead)
@@ -436,7 +442,7 @@ func (m *member) followLeader(msg *raft.Message) {
 			m.commit = max(m.commit, msg.Commit)
 		}
 		response.Type = raft.MsgHeartbeatResp
-		m.expect("2ab.14 2ab.12", response)
+		m.expect("2ab.14", response)
 	case raft.MsgSnap:
 		m.followSnapshot(msg.Snapshot)
 		response.Index = m.commit
@@ -450,13 +456,15 @@ func (m *member) followLeader(msg *raft.Message) {
 // the commit index and isn't in the log.
 func (m *member) followSnapshot(snapshot *raft.Snapshot) {
 	meta := snapshot.Metadata
+	rules := "2ca.4"
 	if meta.Index > m.commit && !m.holds(meta.Index, meta.Term) {
+		rules = "2ca.5"
 		m.log = slices.Clone(m.committed[:meta.Index+1])
 		m.conf = configOf(meta.ConfState)
 		m.restored(snapshot)
 	}
 	m.commit = max(m.commit, meta.Index)
-	m.check(m.now.LastIndex == m.last() && m.now.HardState.Commit == m.commit, "2ca.4",
+	m.check(m.now.LastIndex == m.last() && m.now.HardState.Commit == m.commit, rules,
 		"commit %d and a log ending at %d", m.commit, m.last())
 }
 
@@ -481,6 +489,7 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 	case !m.holds(msg.Index, msg.LogTerm):
 		// The node rejects the append. The entry at msg.Index is known to differ, so the node may
 		// exclude it from the hint or leave that to the leader.
+		m.check(sameLog, "2ab.1", "it rejects the append, and its log still ends at %d", m.last())
 		hint := m.lastPossibleMatch(msg.Index-1, msg.LogTerm)
 		response.Reject = true
 		response.Index = msg.Index
@@ -547,6 +556,7 @@ func (m *member) responded(msg *raft.Message) {
 	before := progressIn(&m.before, msg.From)
 	want := before
 	got := progressIn(&m.now, msg.From)
+	rules := onlyIf(before.State == raft.ProgressSnapshot && !msg.Reject && msg.Index >= before.Snapshot, "2ca.3")
 	switch {
 	case msg.Type == raft.MsgHeartbeatResp:
 		m.heartbeats[msg.From] = max(m.heartbeats[msg.From], msg.Context)
@@ -558,10 +568,10 @@ func (m *member) responded(msg *raft.Message) {
 			want.State = raft.ProgressReplicate
 			want.Next = m.match[msg.From] + 1
 		}
+		rules += onlyIf(got.Next > want.Next, "2ab.8")
 		drained := want.Inflight == 0 || m.match[msg.From] == want.Next-1
-		m.check((got.Inflight == 0) == drained, "2ab.9 5a.6",
-			"an append to node %d is in flight until its last entry is acknowledged (%d in flight)",
-			msg.From, got.Inflight)
+		m.check((got.Inflight == 0) == drained, "5a.6",
+			"an append to node %d is in flight until its last entry is acknowledged", msg.From)
 	case msg.Index >= want.Next && got.State == want.State:
 		// No such append is in flight, so the leader may ignore the rejection.
 	case !isStaleRejection(msg, want):
@@ -569,10 +579,17 @@ func (m *member) responded(msg *raft.Message) {
 		if want.Match < got.Next && got.Next < want.Next { // the leader may lower Next further
 			want.Next = got.Next
 		}
+		rules = onlyIf(got.Next > want.Next, "2ab.7")
 	}
-	m.check(got.State == want.State && got.Next == want.Next, "2ab.8 2ca.3",
-		"node %d is in %v with next %d, not in %v with next %d; it was previously in %v with match %d and next %d",
-		msg.From, want.State, want.Next, got.State, got.Next, before.State, before.Match, before.Next)
+	m.checkProgress(msg.From, want, rules)
+}
+
+// checkProgress checks the state and the next index of a member whose progress a call may change.
+func (m *member) checkProgress(id uint64, want raft.ProgressStatus, rules string) {
+	before, got := progressIn(&m.before, id), progressIn(&m.now, id)
+	m.check(got.State == want.State && got.Next == want.Next, rules,
+		"its progress for node %d: %v, next %d (before the call: %v, match %d, next %d)",
+		id, want.State, want.Next, before.State, before.Match, before.Next)
 }
 
 // acknowledged returns a member's state and next index after its acknowledgement.
@@ -631,9 +648,7 @@ func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 				want.Next = got.Next
 			}
 		}
-		m.check(got.State == want.State && got.Next == want.Next, "2ca.3",
-			"node %d is in %v with next %d; it was previously in %v with match %d and next %d",
-			to, want.State, want.Next, before.State, before.Match, before.Next)
+		m.checkProgress(to, want, onlyIf(before.State == raft.ProgressSnapshot, "2ca.3"))
 	})
 }
 
@@ -668,15 +683,15 @@ func (m *member) proposed(e raft.Entry, err error) {
 		returns(nil, "5a.2")
 		m.forwarded = append(m.forwarded, raft.Message{To: lead, Entries: []raft.Entry{e}})
 	case m.transferee != raft.None || !m.conf.isVoter(m.id):
-		returns(raft.ErrProposalDropped, "3aa.3")
+		returns(raft.ErrProposalDropped, onlyIf(m.transferee != raft.None, "3aa.3"))
 	case held > 0 && held+size([]raft.Entry{e}) > m.cfg.MaxUncommittedBytes:
-		returns(raft.ErrProposalDropped, "2ab.9")
+		returns(raft.ErrProposalDropped, "")
 	case isChange(e) && (m.changePending() || assumesPending):
 		returns(raft.ErrConfChangePending, "2ab.13 3ab.4")
 	case isChange(e) && !possible:
 		returns(raft.ErrBadConfChange, "3ab.5")
 	default:
-		returns(nil, "2ab.12 2ac.6 3aa.4 3ab.4")
+		returns(nil, "2ab.12")
 		m.push(e)
 	}
 }
@@ -712,7 +727,7 @@ func (m *member) transferRequested(to uint64, err error) {
 	if m.transferee == to {
 		m.probing &^= setOf(to) // the leader may assume its probe was lost and send another
 	}
-	m.check(errors.Is(err, want), "3aa.6", "the transfer returns %v, not %v", want, err)
+	m.check(errors.Is(err, want), onlyIf(want != nil, "3aa.6"), "the transfer returns %v, not %v", want, err)
 }
 
 // applyChange calls ApplyConfChange for a committed entry and switches the model to the new

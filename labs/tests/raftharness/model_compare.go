@@ -19,10 +19,8 @@ func (m *member) compareRole() {
 		m.checkCampaign(votesForItself)
 		m.followCampaign(votesForItself)
 	}
-	rules := "2aa.1 2ac.9"
-	if beginsPreVote {
-		rules = "2aa.8 " + rules
-	}
+	rules := onlyIf(m.starts(), "2ac.9") + onlyIf(beginsPreVote, "2aa.8") + onlyIf(m.now.HardState.Term < m.term,
+		"2aa.1")
 	m.check(m.now.HardState.Term == m.term && m.now.HardState.Vote == m.vote, rules,
 		"term %d and vote %d", m.term, m.vote)
 
@@ -55,14 +53,15 @@ func (m *member) checkCampaign(forVotes bool) {
 	if was == raft.StatePreCandidate && m.conf.quorum(m.yes|self) {
 		return // it has won the pre-vote
 	}
-	m.check(m.cause != noCause, "2aa.6 3aa.8",
+	m.check(m.cause != noCause, onlyIf(was == raft.StateFollower, "2aa.6")+"3aa.8",
 		"no campaign: it has no timeout, no TimeoutNow and no quorum of pre-votes")
 	may, _ := m.mayCampaign()
-	m.check(may && was != raft.StateLeader, "2aa.12 2ac.9 3aa.8 3ab.10",
+	m.check(may && was != raft.StateLeader,
+		onlyIf(was == raft.StateLeader || !m.conf.isVoter(m.id), "2aa.12 3aa.8 3ab.10"),
 		"no campaign: it is the leader, isn't a voter, or has yet to apply a snapshot or a committed "+
 			"configuration change")
 	maySkipPreVote := m.cfg.DisablePreVote || m.cause == called || m.conf.quorum(self) || !m.has("2aa.8")
-	m.check(!forVotes || maySkipPreVote, "2aa.8", "a pre-vote first")
+	m.check(!forVotes || maySkipPreVote, "", "a pre-vote first")
 }
 
 // followCampaign expects a vote or pre-vote request to be sent to each of the other voters.
@@ -83,14 +82,15 @@ func (m *member) followCampaign(forVotes bool) {
 	others := (m.conf.voters | m.conf.outgoing) &^ setOf(m.id)
 	for _, id := range others.ids() {
 		request.To = id
-		m.expect("2aa.7 3aa.9", request)
+		m.expect(onlyIf(request.Force, "3aa.9")+"2aa.7", request)
 	}
 }
 
 // followElection checks that a new leader has won the election, then starts its term.
 func (m *member) followElection() {
 	votes := m.yes | setOf(m.id)
-	m.check(m.vote == m.id && m.conf.quorum(votes), "2aa.4 3ab.6", "not a leader: it only has votes from %v", votes)
+	m.check(m.vote == m.id && m.conf.quorum(votes), onlyIf(m.conf.outgoing != 0, "3ab.6")+"2aa.4",
+		"not a leader: it only has votes from %v", votes)
 	earlier := m.leaders[m.term]
 	m.check(earlier == raft.None || earlier == m.id, "2aa.5", "no second leader in term %d", m.term)
 	m.leaders[m.term] = m.id
@@ -105,11 +105,11 @@ func (m *member) followElection() {
 // checkUndecided checks that a node that is still campaigning has neither won nor lost.
 func (m *member) checkUndecided(role raft.StateType) {
 	votes := m.counted | setOf(m.id)
-	m.check(!m.conf.quorum(votes), "2aa.13 3ab.8", "it has won: it has votes from %v", votes)
+	m.check(!m.conf.quorum(votes), onlyIf(m.changed, "3ab.8"), "it has won: it has votes from %v", votes)
 	opponents := m.no &^ m.yes
 	mayWin := m.conf.quorum(^opponents) // assume all other nodes grant their votes
 	m.check(role != raft.StateCandidate || mayWin, "2aa.10", "it has lost: %v have rejected it", m.no)
-	m.check(m.now.SoftState.Lead == raft.None, "2aa.7", "a candidate has no known leader")
+	m.check(m.now.SoftState.Lead == raft.None, "", "a candidate has no known leader")
 }
 
 // compareLeader checks a leader's progress, transfer and lease, and computes the commit index it
@@ -140,14 +140,19 @@ func (m *member) compareProgress() {
 		// Unless the stage has rule 2ac.7, the leader may delay counting its own entries while part
 		// of its log isn't durable.
 		mayLag := m.durable != m.last() && !m.has("2ac.7")
-		m.check(own.Match == m.durable || (mayLag && own.Match < m.durable), "2ab.5 2ac.7 5b.3",
-			"it counts its own entries up to %d, not %d", m.durable, own.Match)
+		m.check(own.Match == m.durable || (mayLag && own.Match < m.durable),
+			onlyIf(own.Match > m.durable, "2ab.5 2ac.7 5b.3")+"5b.4",
+			"it counts its own entries up to %d", m.durable)
 	}
 	var listed set
 	for _, p := range m.now.Progress {
 		listed |= setOf(p.ID)
-		m.check(p.Match == m.match[p.ID] && p.Next > p.Match, "2aa.11 2ab.8 3ab.10",
-			"match %d for node %d, not match %d and next %d", m.match[p.ID], p.ID, p.Match, p.Next)
+		if p.Match != m.match[p.ID] || p.Next <= p.Match {
+			isLowered := p.Match < progressIn(&m.before, p.ID).Match
+			rules := onlyIf(m.hasJustWon(), "2aa.11") + onlyIf(m.changed, "3ab.10") +
+				onlyIf(isLowered || p.Match > m.match[p.ID], "2ab.8")
+			m.check(false, rules, "its progress for node %d: match %d, and a higher next", p.ID, m.match[p.ID])
+		}
 		m.check(p.Inflight <= m.cfg.MaxInflightMessages, "2ab.9 5a.6",
 			"at most MaxInflightMessages appends in flight to node %d", p.ID)
 	}
@@ -167,7 +172,8 @@ func (m *member) compareTransfer() {
 		m.transferTicks = 0
 		m.timeoutNow = raft.None
 	}
-	m.check(m.now.Transferee == m.transferee, "3aa.5 3ab.10", "the transfer target is %d (0 means none)", m.transferee)
+	m.check(m.now.Transferee == m.transferee, m.transferRules(), "the transfer target is %d (0 means none)",
+		m.transferee)
 	if m.transferee == raft.None || m.match[m.transferee] != m.last() {
 		m.timeoutNow = raft.None
 		return
@@ -181,6 +187,17 @@ func (m *member) compareTransfer() {
 	m.revoked = true
 }
 
+// transferRules returns the rules that a leader with the wrong transferee breaks.
+func (m *member) transferRules() string {
+	switch to := m.now.Transferee; {
+	case to != raft.None && !m.conf.isVoter(to):
+		return "3aa.6 3ab.10"
+	case to != raft.None && m.transferTicks >= m.cfg.ElectionTicks:
+		return "3aa.4"
+	}
+	return ""
+}
+
 // compareLease checks that a leader claims a lease only while a quorum grants it. A leader that
 // forms a quorum by itself doesn't need a grant.
 func (m *member) compareLease() {
@@ -189,22 +206,27 @@ func (m *member) compareLease() {
 	}
 	granted := m.quorumWithSelf(func(id uint64) bool { return m.ticks < m.leaseUntil[id] })
 	ended := m.revoked || m.transferee != raft.None
-	m.check(m.cfg.ReadMode == raft.ReadLease && granted && !ended, "3aa.10 3ab.8",
+	m.check(m.cfg.ReadMode == raft.ReadLease && granted && !ended, onlyIf(ended, "3aa.10"),
 		"no lease: it has expired, or a transfer or a new configuration has ended it")
 }
 
 // compareLog checks the log and its indexes, and that all nodes commit the same entries.
 func (m *member) compareLog() {
 	lastTerm := m.log[m.last()].Term
-	m.check(m.now.LastIndex == m.last() && m.now.LastTerm == lastTerm, "2aa.11 2ab.2 2ac.9 2ca.5 3ab.7",
-		"its log ends at %d/%d", m.last(), lastTerm)
-	commitRules := "2ab.4 2ca.5"
-	if m.leads() {
-		commitRules = "2ab.5 3ab.8 5b.4"
+	logRules, commitRules := "2ab.2", "2ab.4"
+	switch {
+	case m.starts():
+		logRules = "2ac.9"
+	case m.leads():
+		logRules = onlyIf(m.hasJustWon(), "2aa.11") + onlyIf(m.conf.outgoing != 0, "3ab.7")
+		commitRules = onlyIf(m.changed && m.now.HardState.Commit < m.commit, "3ab.8") + "2ab.5"
 	}
+	m.check(m.now.LastIndex == m.last() && m.now.LastTerm == lastTerm, logRules,
+		"its log ends at %d/%d", m.last(), lastTerm)
 	m.check(m.now.HardState.Commit == m.commit, commitRules, "commit %d", m.commit)
-	m.check(m.now.Applied == m.reported, "2ac.7", "applied %d", m.reported)
-	m.check(configOf(m.now.ConfState) == m.conf, "2ca.5 3ab.3", "the configuration %v", m.conf)
+	m.check(m.now.Applied == m.reported, onlyIf(m.now.Applied > m.reported, "2ac.7"), "applied %d", m.reported)
+	m.check(configOf(m.now.ConfState) == m.conf, onlyIf(m.snapshot != nil, "2ca.5")+"3ab.3",
+		"the configuration %v", m.conf)
 
 	newlyCommitted := m.log[m.before.HardState.Commit+1 : m.commit+1]
 	for _, e := range newlyCommitted {

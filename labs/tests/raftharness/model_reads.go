@@ -125,7 +125,7 @@ func (m *member) compareReads(answers []raft.ReadState) {
 		r := m.reads[i]
 		m.reads = slices.Delete(m.reads, i, i+1)
 
-		m.check(r.committed <= a.Index && a.Index < uint64(len(m.committed)), "3aa.10 5c.3",
+		m.check(r.committed <= a.Index && a.Index < uint64(len(m.committed)), "5c.2",
 			"a committed read index for read %d of at least %d, which was committed when the read began",
 			r.id, r.committed)
 		responds := func(o readResponse) bool { return r.id <= o.upTo && a.Index == o.index }
@@ -156,7 +156,8 @@ func (m *member) checkWaitingReads() {
 			r.dueTerm = m.term
 			r.due = m.lastRound
 		case m.quorumWithSelf(func(id uint64) bool { return m.heartbeats[id] >= r.due }):
-			m.check(false, "2ac.2 3ab.8 5c.1", "an answer for read %d: a quorum has responded to round %d", r.id, r.due)
+			m.check(false, onlyIf(m.changed, "3ab.8")+"5c.1",
+				"an answer for read %d: a quorum has responded to round %d", r.id, r.due)
 		}
 	}
 }

@@ -36,6 +36,7 @@ type output struct {
 	changed   bool           // the configuration has changed since the last Ready
 	unchecked bool           // the node has had input since the last Ready
 	paused    bool           // the caller has called PauseApply(true)
+	compared  *raft.Ready    // the Ready that is being checked, or nil
 }
 
 // write is a Ready that isn't durable yet. The other fields say what becomes durable with it: the
@@ -106,8 +107,10 @@ func (m *member) takeReady() bool {
 		m.check(!errors.Is(err, raft.ErrUnavailable), "2ac.7",
 			"Ready reads only written entries from Storage (it returned %v)", err)
 		m.check(err == nil, "2ac.10", "Ready succeeds (it returned %v)", err)
+		m.compared = &rd
 		m.compareReady(&rd, has)
 		m.compareMessages(&rd)
+		m.compared = nil
 	})
 	if !has {
 		m.details = m.details[:len(m.details)-1] // omit an empty Ready from failure reports
@@ -139,7 +142,7 @@ func (m *member) takeReady() bool {
 // before the Ready.
 func (m *member) compareReady(rd *raft.Ready, has bool) {
 	m.number++
-	m.check(rd.Number == m.number, "2ac.2", "the Ready has number %d", m.number)
+	m.check(rd.Number == m.number, "", "the Ready has number %d", m.number)
 	hasState := rd.SoftState != nil || !rd.HardState.IsEmpty() || rd.Snapshot != nil
 	listed := len(rd.Entries) + len(rd.CommittedEntries) + len(rd.ReadStates) + len(rd.Messages)
 	hasContent := hasState || listed > 0
@@ -149,7 +152,8 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 	first, _ := m.FirstIndex()
 	needsSnapshot := func(p raft.ProgressStatus) bool { return p.Next < first }
 	mayBeEmpty := slices.ContainsFunc(m.before.Progress, needsSnapshot)
-	m.check(has == hasContent || (has && mayBeEmpty), "2ac.1", "HasReady is %v before this Ready", hasContent)
+	m.check(has == hasContent || (has && mayBeEmpty), "2ac.1",
+		"HasReady is %v before this Ready, not %v", hasContent, has)
 	m.compareWrite(rd)
 	m.compareCommitted(rd.CommittedEntries)
 }
@@ -168,17 +172,17 @@ func (m *member) compareWrite(rd *raft.Ready) {
 	if soft != m.soft {
 		softOK = rd.SoftState != nil && *rd.SoftState == soft
 	}
-	m.check(softOK, "2ac.3", "the soft state if it has changed")
+	m.check(softOK, "", "the soft state if it has changed")
 
 	snapshotDue := m.snapshot != nil && !m.snapshotReturned
 	snapshotOK := rd.Snapshot == nil
 	if snapshotDue {
 		snapshotOK = rd.Snapshot != nil && sameSnapshot(rd.Snapshot, m.snapshot)
 	}
-	m.check(snapshotOK, "2ac.2 2ca.5", "a received snapshot appears in the next Ready and no other")
+	m.check(snapshotOK, "2ac.2", "a received snapshot appears in the next Ready and no other")
 
 	entries := m.log[m.returned+1:]
-	m.check(slices.EqualFunc(rd.Entries, entries, sameEntry), "2ab.2 2ac.2 2ca.5", "append %v", entryList(entries))
+	m.check(slices.EqualFunc(rd.Entries, entries, sameEntry), "2ac.2", "append %v", entryList(entries))
 	sync := snapshotDue || len(entries) > 0 || hard.Term != m.hard.Term || hard.Vote != m.hard.Vote
 	m.check(rd.MustSync == sync, "2ac.4", "MustSync is %v", sync)
 	m.hard = hard
@@ -203,7 +207,8 @@ func (m *member) compareCommitted(got []raft.Entry) {
 	isPrefix := n <= len(due) && slices.EqualFunc(got, due[:n], sameEntry)
 	progresses := n > 0 || len(due) == 0 || mayWait
 	fits := n <= 1 || size(got) <= m.cfg.MaxApplyBytes
-	m.check(isPrefix && progresses && fits, "2ac.6 5b.5", "apply %v, or a prefix of that", entryList(due))
+	m.check(isPrefix && progresses && fits, onlyIf(n > len(due), "5b.5")+"2ac.6",
+		"apply %v, or a prefix of that", entryList(due))
 	m.applying += uint64(n)
 }
 
@@ -257,7 +262,7 @@ func (m *member) compareMessage(msg *raft.Message, deferred bool) {
 		}
 	}
 	if rules := promiseRules(msg); rules != "" {
-		m.check(deferred, "2aa.2 2ac.5 5a.3 5b.2", "%v is deferred", (*message)(msg))
+		m.check(deferred, "2ac.5 5b.2", "%v is deferred, not immediate", (*message)(msg))
 		m.checkExpected(msg, rules)
 	}
 }
@@ -267,7 +272,7 @@ func (m *member) compareMessage(msg *raft.Message, deferred bool) {
 func promiseRules(msg *raft.Message) string {
 	switch msg.Type {
 	case raft.MsgVote:
-		return "2aa.7 3aa.9"
+		return "2aa.7"
 	case raft.MsgVoteResp, raft.MsgPreVoteResp:
 		if !msg.Reject {
 			return "2aa.3"
@@ -359,8 +364,9 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 			continue
 		}
 
-		m.check(p.State != raft.ProgressSnapshot && !m.probing.has(p.ID), "2ab.9 2ca.2",
-			"no %v: it is awaiting a response", (*message)(msg))
+		m.check(p.State != raft.ProgressSnapshot && !m.probing.has(p.ID),
+			onlyIf(p.State == raft.ProgressSnapshot, "2ca.2")+"2ab.9", "no %v: it is awaiting a response",
+			(*message)(msg))
 		m.check((msg.Type == raft.MsgSnap) == (next < first), "2ca.1",
 			"a snapshot for node %d if and only if entry %d is compacted", p.ID, next)
 		if msg.Type == raft.MsgSnap {
@@ -368,7 +374,7 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 			m.check(now.State == raft.ProgressSnapshot, "2ca.2",
 				"node %d's progress changes from %v to the snapshot state", p.ID, now.State)
 			index := msg.Snapshot.Metadata.Index
-			m.check(now.Snapshot == index, "2ca.1 2ca.2",
+			m.check(now.Snapshot == index, "",
 				"node %d's progress has snapshot index %d, not %d", p.ID, index, now.Snapshot)
 			return
 		}
@@ -376,7 +382,8 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		end := msg.Index + uint64(len(msg.Entries))
 		hasEntries := end >= next
 		nothingToSend := next > m.last()
-		m.check(msg.Index == next-1 && msg.Commit == m.commit && (hasEntries || nothingToSend), "2ab.9",
+		m.check(msg.Index == next-1 && msg.Commit == m.commit && (hasEntries || nothingToSend),
+			onlyIf(msg.Index != next-1, "2ab.9"),
 			"%v has the commit index and the entries starting at %d", (*message)(msg), next)
 		sent = true
 		if p.State == raft.ProgressReplicate {
@@ -390,7 +397,7 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		m.check(progressIn(&m.now, p.ID).Next == next, "2ab.9", "next %d for node %d", next, p.ID)
 	}
 	due := m.isAppendDue(p, first)
-	m.check(sent || !due, "2ab.12 5a.6", "an append for node %d", p.ID)
+	m.check(sent || !due, "", "an append for node %d", p.ID)
 }
 
 // isAppendDue reports whether the Ready must contain an append for the member with progress p: the
@@ -423,7 +430,7 @@ func (m *member) checkContent(msg *raft.Message, p raft.ProgressStatus) {
 		end := msg.Index + uint64(len(msg.Entries))
 		follows := end <= m.last() && msg.LogTerm == m.log[msg.Index].Term
 		inLog := follows && slices.EqualFunc(msg.Entries, m.log[msg.Index+1:end+1], sameEntry)
-		m.check(inLog && msg.Commit <= m.commit, "2ab.1", "%v is part of its log", (*message)(msg))
+		m.check(inLog && msg.Commit <= m.commit, "", "%v is part of its log", (*message)(msg))
 		fits := len(msg.Entries) <= 1 || size(msg.Entries) <= m.cfg.MaxMessageBytes
 		m.check(fits, "2ab.9", "%v fits MaxMessageBytes", (*message)(msg))
 	}
@@ -497,7 +504,7 @@ type handedOut struct {
 func (w *world) checkReadies(list []handedOut) {
 	for i := range list {
 		if h := &list[i]; fingerprint(&h.rd) != h.sum {
-			h.by.check(false, "2ab.10 2ac.8 2ca.10 3ab.11 5b.1", "its Ready %d stays unchanged, but it is now: %s",
+			h.by.check(false, "2ab.10 2ac.8 2ca.10", "its Ready %d stays unchanged, but it is now: %s",
 				h.rd.Number, FormatReady(&h.rd))
 		}
 	}

@@ -57,7 +57,7 @@ func (c *Cluster) Start(id uint64, disk *raft.MemoryStorage, options ...Option) 
 		rafttest.FormatConf(conf), n.Config.Applied)
 	rn, err := raft.NewRawNode(n.Config)
 	if err != nil {
-		c.Broken("NewRawNode returns no error", explain.Error(err))
+		c.interrupted("The node doesn't start", "NewRawNode returns no error", explain.Error(err))
 	}
 	n.RawNode = rn
 	if i := slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.ID == id }); i >= 0 {
@@ -142,6 +142,9 @@ func (n *Node) Describe() string {
 func (n *Node) MustBe(role raft.StateType, term uint64) {
 	n.Cluster.T.Helper()
 	if n.Role() != role || n.Term() != term {
+		if n.Role() == role && role == raft.StateLeader {
+			n.Cluster.Rule = explain.NoRule // no rule says in which term an election is won
+		}
 		n.Cluster.Broken(fmt.Sprintf("node %d is %v in term %d", n.ID, role, term), n.Describe())
 	}
 }
@@ -151,7 +154,7 @@ func (n *Node) Must(did string, err error) {
 	n.Cluster.T.Helper()
 	n.Cluster.Logf("node %d: %s", n.ID, did)
 	if err != nil {
-		n.Cluster.Broken("no error", explain.Error(err))
+		n.Cluster.interrupted("A call fails", "no error", explain.Error(err))
 	}
 }
 
@@ -228,7 +231,7 @@ func (n *Node) WinElection(others ...uint64) *Node {
 		}
 	}
 	if !n.IsLeader() {
-		n.Cluster.Broken("a leader: all voters have granted their votes", n.Describe())
+		n.Cluster.interrupted("An election fails", "a leader: all voters have granted their votes", n.Describe())
 	}
 	return n
 }

@@ -59,13 +59,14 @@ func (s Script) checkQuorums(c *explain.Case) {
 	}
 }
 
-// check fails the case unless ok is true. rules lists the ids of the rules, from all stages, that
-// require the check.
+// check fails the case unless ok is true. For rules, see member.check.
 func (g *group) check(ok bool, rules, want string, got any) {
 	if !ok {
-		explain.Cite(g.Case, g.rules, rules, g.story, want, fmt.Sprint(got))
+		explain.Find(g.rules, rules).Failed(g.Case, g.story, want, fmt.Sprint(got))
 	}
 }
+
+func (g *group) ifJoint(rules string) string { return onlyIf(len(g.conf.VotersOutgoing) > 0, rules) }
 
 // note adds a call's error to the story, because it explains why a later check fails.
 func (g *group) note(call string, err error) {
@@ -156,7 +157,8 @@ func (g *group) elect() (won bool) {
 			want = raft.StateFollower
 		}
 		got := g.node.Status().SoftState.State
-		g.check(got == want, "2aa.4 3ab.6", fmt.Sprint("it is a ", want), got)
+		rules := onlyIf(got == raft.StateLeader, "2aa.4") + onlyIf(want == raft.StateFollower, "2aa.10")
+		g.check(got == want, g.ifJoint("3ab.6")+rules, fmt.Sprint("it is a ", want), got)
 		return want == raft.StateCandidate
 	})
 	return want == raft.StateLeader
@@ -183,7 +185,7 @@ func (g *group) replicate() {
 			want--
 		}
 		got := g.node.HardState().Commit
-		g.check(got == want, "2ab.5 3ab.6", fmt.Sprint("commit ", want), got)
+		g.check(got == want, g.ifJoint("3ab.6")+"2ab.5", fmt.Sprint("commit ", want), got)
 		return true
 	})
 }

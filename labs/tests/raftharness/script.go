@@ -4,6 +4,7 @@
 package raftharness
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -412,7 +413,8 @@ func (w *world) recover() {
 		m.pause(false)
 	}
 	for ticks := 0; ticks == 0 || !w.upToDate(); ticks++ {
-		w.members[0].check(ticks < 100*w.cfg.ElectionTicks, "2aa.13 2ab.12 2ca.3 3aa.11 3ab.10 5a.7",
+		cmp.Or(w.leader(), w.members[0]).check(ticks < 100*w.cfg.ElectionTicks,
+			onlyIf(w.leader() == nil, "2aa.13")+"2ab.12",
 			"a leader that is a voter and whose members have applied its whole log and answered all reads")
 		w.details = nil
 		w.tickAll()
@@ -427,7 +429,7 @@ func (w *world) recover() {
 	w.sayf("node %d: Propose", proposer.id)
 	proposer.propose(raft.Entry{Data: []byte("last")})
 	w.run(untilIdle)
-	leader.check(leader.applied == last+1, "2ab.12 5a.1 5b.4", "the leader applies the proposal without a tick")
+	leader.check(leader.applied == last+1, "2ab.12 5a.1", "the leader applies the proposal without a tick")
 
 	w.sayf("each member: ReadIndex")
 	for _, id := range ids {
@@ -483,13 +485,19 @@ func (w *world) upToDate() bool {
 
 // has reports whether the stage under test has the rule with the given id, such as "2ab.7". Some
 // checks apply only in the stage that has their rule.
-func (w *world) has(id string) bool {
-	return slices.ContainsFunc(w.script.Rules, func(r explain.Rule) bool { return r.ID[len("INV-"):] == id })
+func (w *world) has(id string) bool { return explain.Find(w.script.Rules, id).ID != "" }
+
+// onlyIf returns rules if the condition holds, and otherwise none. Its results can be concatenated.
+func onlyIf(condition bool, rules string) string {
+	if !condition {
+		return ""
+	}
+	return rules + " "
 }
 
-// check fails the test unless ok is true. rules lists the rules, from all stages, that require the
-// check, such as "2aa.1 2ac.9". want and args say what should hold. The failure shows the state of
-// all nodes as the actual result.
+// check fails the test unless ok is true. rules lists the rules, from all stages, that are broken
+// if the check fails, such as "2aa.1 2ac.9"; it may be empty. want and args say what should hold.
+// The actual result is what the node shows, followed by the state of the other nodes.
 func (m *member) check(ok bool, rules, want string, args ...any) {
 	if ok {
 		return
@@ -500,12 +508,32 @@ func (m *member) check(ok bool, rules, want string, args ...any) {
 		steps = append(steps, "    "+line())
 	}
 	var got []string
-	for _, o := range m.members {
-		if o.node != nil {
-			node := &Node{RawNode: o.node, ID: o.id}
-			got = append(got, fmt.Sprintf("%s, applied %d", node.Describe(), node.Status().Applied))
+	if rd := m.compared; rd != nil {
+		got = append(got, fmt.Sprintf("Ready %d, MustSync %v: %s", rd.Number, rd.MustSync, FormatReady(rd)))
+	}
+	got = append(got, m.describe()...)
+	for _, p := range m.now.Progress {
+		got = append(got, fmt.Sprintf("    its progress for node %d: %v, match %d, next %d, %d in flight",
+			p.ID, p.State, p.Match, p.Next, p.Inflight))
+	}
+	for _, other := range m.members {
+		if other != m {
+			got = append(got, other.describe()...)
 		}
 	}
 	want = fmt.Sprintf("node %d: ", m.id) + fmt.Sprintf(want, args...)
-	explain.Cite(m.Case, m.script.Rules, rules, strings.Join(steps, "\n"), want, strings.Join(got, "\n"))
+	explain.Find(m.script.Rules, rules).Failed(m.Case, strings.Join(steps, "\n"), want, strings.Join(got, "\n"))
+}
+
+// describe returns a line with the node's state, or no line if the node hasn't started.
+func (m *member) describe() []string {
+	if m.node == nil {
+		return nil
+	}
+	node := &Node{RawNode: m.node, ID: m.id}
+	line := fmt.Sprintf("%s, applied %d", node.Describe(), node.Status().Applied)
+	if m.node.InLease() {
+		line += ", has a lease"
+	}
+	return []string{line}
 }

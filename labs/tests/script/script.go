@@ -27,10 +27,11 @@ import (
 var Idempotent = explain.Rule{ID: "INV-4b.7",
 	Says: "a command that arrives twice changes nothing the second time"}
 
-// Play runs a script on an empty store. It skips blank lines and lines that start with #.
+// Play runs a script on an empty store. It skips blank lines and lines that start with #. A line
+// that ends with "(no rule)" isn't about the script's rule, so its failure doesn't cite the rule.
 func Play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
-	h := explain.History{T: t, Rule: rule}
+	h := explain.History{T: t}
 	s := scripttest.New(t)
 	done := "" // the commands so far, as a script for package scene
 	// This loop ranges over a slice, not over strings.SplitSeq, because t.Helper doesn't cover the
@@ -39,6 +40,11 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
+		}
+		line, isAside := strings.CutSuffix(line, "(no rule)")
+		h.Rule = rule
+		if isAside {
+			h.Rule = explain.NoRule
 		}
 		command, want, _ := strings.Cut(line, "->")
 		command = strings.Join(strings.Fields(command), " ")
@@ -50,7 +56,7 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 			h.Broken(Idempotent, want, got)
 		}
 		if got != want {
-			h.Notes = draw(t, done, fmt.Sprintf("%s\nexpected: %s\ngot: %s", rule.Headline(), want, got))
+			h.Notes = draw(t, done, fmt.Sprintf("%s\nexpected: %s\ngot: %s", h.Rule.Headline(), want, got))
 		}
 		h.Check(got == want, cmp.Or(want, "nothing"), "%s", cmp.Or(got, "nothing"))
 	}

@@ -1,7 +1,7 @@
 // Data engine checks. The model executes each entry when the first store applies it. Every store
 // must then have the same records and pairs as the model at that store's applied position.
 //
-// A string such as "3bb.9" lists the handout rules that require a check; see report.go.
+// A string such as "3bb.9" lists the rules that a failed check cites; see report.go.
 
 package storemodel
 
@@ -121,7 +121,7 @@ func (n *node) acceptedSnapshots() (headers []*snapshot.Header) {
 			continue
 		}
 		for _, other := range headers {
-			n.checkInvariant("install-alone", !other.Region.Range.Overlaps(header.Region.Range), "2cc.10",
+			n.checkInvariant("install-alone", !other.Region.Range.Overlaps(header.Region.Range), "",
 				"it doesn't accept a snapshot of region %d that overlaps another installation", h.ID)
 		}
 		headers = append(headers, header)
@@ -134,7 +134,7 @@ func (n *node) acceptedSnapshots() (headers []*snapshot.Header) {
 func (n *node) checkNotOverwritten(s *regionmodel.State, installs []*snapshot.Header) {
 	for _, header := range installs {
 		if header.Region.Range.Overlaps(s.Range) && !slices.Contains(header.Region.Merged, s.ID) {
-			n.failInvariant("install-alone", "2cc.10 3ba.5",
+			n.failInvariant("install-alone", "3ba.5",
 				"it doesn't accept a snapshot of region %d while region %d holds some of its keys",
 				header.RegionID, s.ID)
 		}
@@ -145,7 +145,7 @@ func (n *node) checkNotOverwritten(s *regionmodel.State, installs []*snapshot.He
 // remains.
 func (n *node) checkTombstone(id uint64) {
 	r := n.records[id]
-	n.check(!n.model.Region(id).HasMember(r.Peer), "3ba.12 3bb.9",
+	n.check(!n.model.Region(id).HasMember(r.Peer), "3ba.12",
 		"peer %v is a member of region %d, so it gets no tombstone", r.Peer, id)
 	n.checkInvariant("data-removed", r.applied == 0, "3ba.9 3bc.7 5d.4",
 		"the destroyed peer of region %d leaves no applied position", id)
@@ -153,7 +153,7 @@ func (n *node) checkTombstone(id uint64) {
 
 func (n *node) checkNotDestroyed(id uint64, p region.Peer) {
 	if p.ID <= n.gone[id] {
-		n.failInvariant("data-removed", "3ba.6 3bb.9", "the destroyed peer %v never comes back", p)
+		n.failInvariant("data-removed", "3ba.6", "the destroyed peer %v never comes back", p)
 	}
 }
 
@@ -167,17 +167,39 @@ func (n *node) checkRecord(id uint64, old record) *regionmodel.State {
 	s := n.stateAt(id, r.applied)
 	n.checkNotDestroyed(id, r.Peer)
 	if old.Peer == r.Peer && r.applied < old.applied {
-		n.failInvariant("apply-order", "2bb.9 2cc.11 5d.2", "region %d's applied position never decreases", id)
+		n.failInvariant("apply-order", "2bb.9 5d.2", "region %d's applied position never decreases", id)
 	}
 	if !slices.Contains(s.Peers, r.Peer) && len(s.Merged) > len(r.Region.Merged) {
 		return nil // a removed peer doesn't apply a merge
 	}
-	rules := "2cc.10 3ba.2 3bb.2 3bc.5 5d.2"
-	if s.IsRegion(&r.Region) && !s.HasConf(&r.ConfState) { // the keys are right, but the roles are not
-		rules = "2cc.10 3ba.2 3bb.9 3bc.5 5d.2"
+	if v := n.model.Region(id).CheckRecord(r.applied, &r.Record); v != nil {
+		n.require(v, rulesOfRecord(s, &r.Region))
 	}
-	n.require(n.model.Region(id).CheckRecord(r.applied, &r.Record), rules)
 	return s
+}
+
+// rulesOfRecord returns the rules that a record of the region got breaks by differing from s.
+func rulesOfRecord(s *regionmodel.State, got *region.Region) string {
+	_, isSplit := s.Command.(command.Split)
+	_, isMerge := s.Command.(command.CommitMerge)
+	isChange := s.Entry.Type == raft.EntryConfChange
+	switch {
+	case isChange && !s.Effective:
+		return "3ba.4"
+	case isChange && !s.IsRegion(got):
+		return "3ba.2"
+	case isSplit && !s.Effective:
+		return "3bb.4"
+	case isMerge && !s.Effective:
+		return "3bc.4"
+	case isMerge:
+		return "3bc.5"
+	case !s.Range.Equal(got.Range):
+		return "3bb.2"
+	case isSplit && s.Epoch != got.Epoch:
+		return "3bb.3"
+	}
+	return ""
 }
 
 // findOwners records in n.owners which of the states holds each key. The states must not overlap.
@@ -187,7 +209,7 @@ func (n *node) findOwners(states []*regionmodel.State, undefined []region.Range)
 		from, to := n.keysIn(s.Range)
 		for k := from; k < to; k++ {
 			if n.owners[k] != nil {
-				n.failInvariant("coverage", "3bb.2 3bc.7", "key %s is in only one region", n.keys[k])
+				n.failInvariant("coverage", "3bb.2", "key %s is in only one region", n.keys[k])
 			}
 			n.owners[k] = s
 		}
@@ -210,7 +232,7 @@ func (n *node) checkPairs(snap engine.Snapshot, states []*regionmodel.State, und
 		holds := func(s *regionmodel.State) bool { return s.Range.Contains(p.Key) }
 		if !slices.ContainsFunc(states, holds) {
 			want := named("range", fmt.Sprintf("no key %s: it isn't in any of the store's regions", p.Key))
-			n.failf("2cc.10 3ba.9 3bb.9 5d.4", want, "the value %q in %v", p.Value, p.CF)
+			n.failf("2cc.10 3ba.9 5d.4", want, "the value %q in %v", p.Value, p.CF)
 		}
 	}
 }
@@ -219,7 +241,7 @@ func (n *node) checkPairs(snap engine.Snapshot, states []*regionmodel.State, und
 // entry is a write from another epoch, the mistake is probably in the epoch check.
 func (n *node) requirePairs(s *regionmodel.State, pairs regionmodel.Pairs, undefined []region.Range) {
 	violation := s.CheckPairs(pairs, undefined...)
-	rules := "2bb.9 2cc.4 3ba.9 3bb.2 3bc.5 5d.2"
+	rules := "2bb.9 5d.2"
 	if write, isWrite := s.Command.(command.Write); violation != nil && isWrite && write.Epoch != s.Epoch {
 		rules = "2bb.10 " + rules
 		violation.Got += fmt.Sprintf("\nthe entry was proposed at epoch %v and applied at %v", write.Epoch, s.Epoch)
@@ -232,7 +254,7 @@ func (n *node) requirePairs(s *regionmodel.State, pairs regionmodel.Pairs, undef
 func (n *node) stateAt(id, index uint64) *regionmodel.State {
 	s := n.model.Region(id).At(index)
 	if s == nil {
-		n.fail("2ba.5 2bc.10 3bb.6 5d.1",
+		n.fail("2ba.5 2bc.10 5d.1",
 			"it doesn't show entry %d of region %d, which no store has written", index, id)
 	}
 	return s
@@ -251,7 +273,7 @@ func (n *node) learn(h *regionmodel.History, applied uint64) {
 		return
 	}
 	entries, err := n.Log.Entries(h.ID, known+1, applied+1, math.MaxUint64)
-	n.checkInvariant("log-kept", err == nil, "2ba.1 2bb.9 2cb.9",
+	n.checkInvariant("log-kept", err == nil, "2ba.1 2cb.9",
 		"its log has the entries up to %d, which it has applied: %v", applied, err)
 	for _, e := range entries {
 		before := h.Last()
@@ -307,7 +329,7 @@ func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
 		w = cmp.Or(w, n.writes[string(op.Value)])
 	}
 	if w == nil {
-		n.fail("2bb.5", "every entry is a client write, but %s isn't", storetest.FormatEntry(&after.Entry))
+		n.fail("", "every entry is a client write, but %s isn't", storetest.FormatEntry(&after.Entry))
 	}
 	if w.outcome.Applied != nil {
 		return // the Repeat event appended it to the log again
@@ -317,5 +339,6 @@ func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
 	// A request with term 0 accepts any term, and one with the zero epoch any epoch.
 	inTerm := w.term == 0 || w.term == after.Entry.Term
 	atEpoch := w.epoch == region.Epoch{} || w.epoch == c.Epoch
-	n.check(inTerm && atEpoch, "2bb.1", "%s is proposed only in the term and epoch it specifies", w.Name)
+	n.check(atEpoch, "2bb.1", "%s is proposed only in the epoch it specifies", w.Name)
+	n.check(inTerm, "2bb.2", "%s is proposed only in the term it specifies", w.Name)
 }

@@ -19,8 +19,10 @@ func (n *node) checkIdle() {
 	// snapshot of the data and may hold an iterator.
 	streams := running[store.Stream](n)
 	otherOpen := n.Data.OpenIterators + n.LogEngine.OpenIterators + n.LogEngine.OpenSnapshots
-	n.checkInvariant("snapshots-closed", n.Data.OpenSnapshots == streams && otherOpen <= streams, "2cc.2",
-		"only streams keep an engine snapshot or an iterator open")
+	if n.Data.OpenSnapshots != streams || otherOpen > streams {
+		n.failf("2cc.2", named("snapshots-closed", "only streams keep an engine snapshot or an iterator open"),
+			"streams: %d; snapshots of the data: %d; other open handles: %d", streams, n.Data.OpenSnapshots, otherOpen)
+	}
 	if running[store.Apply](n) > 0 || running[store.SyncLog](n) > 0 {
 		return // answers, files and entries may still be waiting for these jobs
 	}
@@ -48,7 +50,7 @@ func (n *node) checkMayWait(r *request) {
 	applied := r.write.outcome.Applied
 	switch {
 	case applied != nil && applied.Entry.Index <= v.Applied.Index:
-		n.failInvariant("one-answer", "2bb.5 2cc.13 5d.3", "an answer to %s: its entry is applied", r.Name)
+		n.failInvariant("one-answer", "2bb.7 2cc.13 5d.3", "an answer to %s: its entry is applied", r.Name)
 	case r.waitsIn < v.Applied.Term:
 		n.failInvariant("one-answer", "2bb.6 2cc.13 5d.3",
 			"an answer to %s: an entry from a later term is applied", r.Name)
@@ -72,7 +74,7 @@ func (n *node) checkSnapshotFiles() {
 	isOld := func(file string) bool { return slices.Contains(n.oldFiles, file) }
 	if n.cfg.HibernateTicks == 0 && slices.ContainsFunc(n.files, isOld) {
 		want := named("bounded", "it keeps only the snapshots it is installing")
-		n.failf("2cc.8 3ba.9 5d.4", want, "a tick later it still has the files %v", n.files)
+		n.failf("2cc.8 3ba.9", want, "a tick later it still has the files %v", n.files)
 	}
 }
 
@@ -89,7 +91,7 @@ func (n *node) checkAllApplied(id uint64) {
 	if commit := n.logs[id].Hard.Commit; r.applied < commit {
 		const maxBytes = 1 // the log returns at least one entry anyway
 		next, err := n.Log.Entries(id, r.applied+1, r.applied+2, maxBytes)
-		n.check(err == nil && command.IsCommitMerge(next[0].Data), "2ba.6 2bb.9 2cc.11 5d.3",
+		n.check(err == nil && command.IsCommitMerge(next[0].Data), "2ba.6 2cc.11",
 			"region %d applies the committed entries up to %d", id, commit)
 	}
 }

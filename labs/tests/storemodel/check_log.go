@@ -46,7 +46,7 @@ func (n *node) checkMessage(m *replica.Message) {
 	if hasLog || !isDestroyed {
 		if v := h.RecordMessage(&m.Raft, log.Hard, log.Last.Index); v != nil {
 			v.Got = fmt.Sprintf("[%s] leaves, but %s", storetest.FormatMessage(m), v.Got)
-			n.require(v, "2ba.2 2cc.7 3bb.10")
+			n.require(v, "2ba.2 2cc.7")
 		}
 	}
 	n.recordPromise(m, made)
@@ -172,15 +172,17 @@ func (n *node) checkLogWrite(synced bool) {
 		_, had := before[h.ID]
 		_, has := n.logs[h.ID]
 		if had && !has {
-			n.check(n.durableRecords[h.ID].Tombstone, "3ba.10 3bc.7",
+			n.check(n.durableRecords[h.ID].Tombstone, "3ba.10",
 				"region %d's log is kept until its tombstone is durable", h.ID)
 		}
 	}
 
 	needless := synced && !mustSync && !maySync
 	missing := !synced && mustSync && !n.cfg.AsyncLogWrites
-	n.check(!needless && !missing, "2ba.4 2cb.10 2cc.7 3bb.10",
-		"a write to the log is synced if and only if it has a term, a vote, entries, a snapshot or a new region")
+	if needless || missing {
+		n.failf("2ba.4", "a write to the log is synced if and only if it has a term, a vote, entries, a snapshot "+
+			"or a new region", "the last write has one of these: %v; it is synced: %v", mustSync, synced)
+	}
 	if synced {
 		n.durableLogs = n.logs
 		n.syncingLogs = nil
@@ -213,7 +215,7 @@ func (n *node) allowsSync(old, log *raftlog.State) bool {
 // entries whose effects are durable in the data engine.
 func (n *node) checkCompaction(id uint64, from, to raftlog.Position) {
 	durable := n.durableRecords[id].applied
-	n.checkInvariant("log-kept", from.Index < to.Index && to.Index <= durable, "2cb.9 2cb.11",
+	n.checkInvariant("log-kept", from.Index < to.Index && to.Index <= durable, "2cb.9",
 		"region %d's log is compacted only up to %d, which is durable in the data engine", id, durable)
 	n.check(n.stateAt(id, to.Index).Entry.Term == to.Term, "2cb.1", "the log knows the term of its last deleted entry")
 }

@@ -4,6 +4,7 @@
 package storemodel
 
 import (
+	"fmt"
 	"slices"
 
 	"tinykv/kv/engine"
@@ -26,35 +27,42 @@ func (n *node) checkUnchanged(v *replica.View) {
 	}
 	same := old.Installs == v.Installs && old.Region.Epoch == v.Region.Epoch
 	same = same && old.Term == v.Term && v.LeaseUntil > 0
-	n.check(old.Unchanged(v) == same, "2bc.11", "Unchanged is %v from epoch %v and %d installations to epoch %v and %d",
-		same, old.Region.Epoch, old.Installs, v.Region.Epoch, v.Installs)
+	if old.Unchanged(v) != same {
+		want := fmt.Sprintf("Unchanged is %v from epoch %v and %d installations to epoch %v and %d",
+			same, old.Region.Epoch, old.Installs, v.Region.Epoch, v.Installs)
+		n.failf("2bc.11", want, "%v", !same)
+	}
 
 	// A store rarely changes just one of these fields, so the test also does so itself.
 	installed, splitAndMerged := *v, *v
 	installed.Installs++
 	splitAndMerged.Region.Epoch.Version += 2
-	n.check(!v.Unchanged(&installed), "2bc.11", "Unchanged is false if only Installs differs")
-	n.check(!v.Unchanged(&splitAndMerged), "2bc.11", "Unchanged is false if only the epoch differs")
+	if v.Unchanged(&installed) {
+		n.failf("2bc.11", "Unchanged is false if only Installs differs", "true")
+	}
+	if v.Unchanged(&splitAndMerged) {
+		n.failf("2bc.11", "Unchanged is false if only the epoch differs", "true")
+	}
 }
 
 // checkView checks a view that the store has published.
 func (n *node) checkView(v *replica.View) {
 	id := v.Region.ID
 	h := n.model.Region(id)
-	n.checkInvariant("address", h != nil, "2ba.5 3bb.4", "no view of region %d before a store has its record", id)
+	n.checkInvariant("address", h != nil, "2ba.5", "no view of region %d before a store has its record", id)
 	if destroyed(v) {
 		n.checkLastView(h, v)
 		return
 	}
 	n.checkNotDestroyed(id, v.Peer)
 	if v.Leads() {
-		n.require(h.RecordLeader(v.Term, v.Peer), "2ba.2")
+		n.require(h.RecordLeader(v.Term, v.Peer), "")
 	}
 	if v.LeaseUntil > 0 {
 		n.checkMayHaveLease(v)
 	}
 	if header := n.installing(id); v.Installing && header != nil {
-		n.check(v.Region.Epoch == header.Region.Epoch, "2cc.7",
+		n.check(v.Region.Epoch == header.Region.Epoch, "",
 			"once it accepts the snapshot, the peer has the snapshot's epoch %v", header.Region.Epoch)
 	}
 	if !v.Installing && len(v.Region.Peers) > 0 {
@@ -94,7 +102,7 @@ func (n *node) checkViewShowsData(v *replica.View) {
 	if slices.Contains(s.Peers, v.Peer) {
 		correct = s.IsRegion(&v.Region) && slices.Equal(s.Conf.Learners, v.Learners)
 	}
-	n.check(correct, "2bc.10 3ba.2 3bb.2", "the view shows %v, and whether the peer was removed", s)
+	n.check(correct, "2bc.10", "the view shows %v, and whether the peer was removed", s)
 }
 
 // versions holds one version per key in world.keys. A key's version is the number of writes to it

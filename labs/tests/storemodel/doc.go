@@ -13,8 +13,8 @@
 //     itself.
 //  2. Every injected message, snapshot or entry, however unlikely, is one that Raft allows the
 //     sender to produce.
-//  3. Each check names the handout rules that require it: "2ba.2" stands for INV-2ba.2. All checks
-//     run in all stages, except those that the slow version of an optimization would fail.
+//  3. Each check names the handout rules that are broken if it fails: "2ba.2" stands for INV-2ba.2.
+//     All checks run in all stages, except those that an optimization's slow version would fail.
 //  4. If package kv/sim makes the same check, a failure also includes that invariant's name.
 //
 // The package doesn't check latencies or byte limits, which would need a clock or megabytes of

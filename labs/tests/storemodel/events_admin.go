@@ -103,7 +103,7 @@ func (n *node) changePeer(h *regionmodel.History, kind raft.ConfChangeType, peer
 		return s.Epoch.ConfVer == rc.Epoch.ConfVer+1 && slices.Contains(s.Peers, peer) == wantMember
 	}
 	r.answered = func(a *replica.Answer) {
-		n.check(a.Err != nil || slices.ContainsFunc(h.States, isChanged), "3ba.2 3ba.4",
+		n.check(a.Err != nil || slices.ContainsFunc(h.States, isChanged), "",
 			"%s succeeds only if the region changed accordingly", r.Name)
 	}
 	return r
@@ -275,9 +275,9 @@ func (n *node) split(h *regionmodel.History, at []string) *request {
 	r.answered = func(a *replica.Answer) {
 		if !isUndetermined(a.Err) {
 			tookEffect := n.model.Region(regions[0].ID) != nil
-			n.check(tookEffect == (a.Err == nil), "3bb.4", "%s succeeds if and only if it takes effect", r.Name)
+			n.check(tookEffect == (a.Err == nil), "", "%s succeeds if and only if it takes effect", r.Name)
 		}
-		n.check(impossible != nil || !errors.Is(a.Err, store.ErrBadSplit), "3bb.1",
+		n.check(impossible != nil || !errors.Is(a.Err, store.ErrBadSplit), "",
 			"%s is valid but fails with %v", r.Name, a.Err)
 	}
 	return r

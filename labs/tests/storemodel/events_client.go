@@ -87,7 +87,7 @@ func (w *write) checkAnswer(a *replica.Answer) {
 	n := w.node
 	if a.Err != nil {
 		if !isUndetermined(a.Err) {
-			n.require(w.outcome.RecordRefusal(w.Name, a.Err), "2bb.6 2cc.13 5d.3")
+			n.require(w.outcome.RecordRefusal(w.Name, a.Err), "2bb.6 2cc.13")
 		}
 		return
 	}
@@ -153,10 +153,9 @@ func (n *node) readWith(rc store.RequestContext, anyReplica bool) *request {
 		// The read covers the keys in the region at the request's epoch.
 		i := slices.IndexFunc(h.States, func(s *regionmodel.State) bool { return s.Epoch == rc.Epoch })
 		n.check(i >= 0, "2bc.6 5c.5", "%s fails: the region never had epoch %v", r.Name, rc.Epoch)
-		n.checkRead(r.Name, "2bc.1 2cc.9 3bb.7 3bc.2 5c.4 5d.1", h.States[i].Range, seenAtArrival)
-		if !anyReplica && n.cfg.Raft.ReadMode != raft.ReadLease {
-			n.check(n.confirmedAfter(h, promisedAtArrival), "2bc.2",
-				"%s waits for a heartbeat round that begins after it arrives", r.Name)
+		n.checkRead(r.Name, "2bc.1 5c.4", h.States[i].Range, seenAtArrival)
+		if !anyReplica && n.cfg.Raft.ReadMode != raft.ReadLease && !n.confirmedAfter(h, promisedAtArrival) {
+			n.failf("2bc.2", r.Name+" waits for a heartbeat round that begins after it arrives", "it is answered")
 		}
 	}
 	return r

@@ -3,7 +3,6 @@
 package storemodel
 
 import (
-	"fmt"
 	"math"
 	"slices"
 
@@ -14,16 +13,13 @@ import (
 	"tinykv/raft"
 )
 
-// progress lists the ids of the handout rules that require the stores to finish their work.
-const progress = "2bb.7 2cb.4 2cc.3 3ba.12 3bc.9"
-
 // finish clears all faults. The stores must finish their work and then serve requests without a
 // tick.
 func (w *world) finish() {
 	w.ForgetSteps(0)
 	w.converge()
-	w.tickUntil("liveness", progress, w.refusesWrites) // retries writes while any region refuses, as in a transfer
-	w.tickUntil("converge", progress, w.unfinished)    // until all stores have applied those writes
+	w.tickUntil("liveness", w.refusesWrites) // retries writes while any region refuses, as in a transfer
+	w.tickUntil("converge", w.unfinished)    // until all stores have applied those writes
 
 	// Send requests that must succeed without a tick.
 	live := w.live()
@@ -63,13 +59,13 @@ func (w *world) converge() {
 	}
 	w.sayf("all faults end, and time passes")
 	ticks := 0
-	w.tickUntil("converge", progress, func() (*node, string) {
+	w.tickUntil("converge", func() *unmet {
 		ticks++
-		n, want := w.unfinished()
-		if want != "" && ticks%electionTicks == 0 {
+		u := w.unfinished()
+		if u != nil && ticks%electionTicks == 0 {
 			w.reportRegions()
 		}
-		return n, want
+		return u
 	})
 }
 
@@ -100,29 +96,33 @@ func (w *world) holders(keys region.Range) (regions []region.Region) {
 	return regions
 }
 
-// unfinished returns a store that has work left, and what that store must still do. If all work is
-// done, it returns nil and "". It is a goal for tickUntil.
-func (w *world) unfinished() (*node, string) {
-	if n, want := w.lacksLeader(); want != "" {
-		return n, want
+// unfinished is a goal that is reached when all stores have done all their work.
+func (w *world) unfinished() *unmet {
+	if u := w.lacksLeader(); u != nil {
+		return u
 	}
 	for _, h := range w.model.All {
 		leader := w.leader(h)
 		for _, n := range w.nodes {
-			if want := n.unfinishedIn(h, leader); want != "" {
-				return n, want
+			if u := n.unfinishedIn(h, leader); u != nil {
+				return u
 			}
 		}
 	}
 	if pending := w.pending(); len(pending) > 0 {
-		return pending[0].node, pending[0].Name + " gets an answer"
+		r := pending[0]
+		rules := "2bc.4"
+		if r.write != nil {
+			rules = "2bb.7"
+		}
+		return r.node.lacks(rules, "%s gets an answer", r.Name)
 	}
-	return nil, ""
+	return nil
 }
 
-// unfinishedIn returns what the store still has to do for a region, or "" if nothing. leader is the
-// store that leads the region.
-func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
+// unfinishedIn returns what the store still has to do for a region, or nil. leader is the store
+// that leads the region.
+func (n *node) unfinishedIn(h *regionmodel.History, leader *node) *unmet {
 	s := h.Last()
 	log := n.logs[h.ID]
 	v := n.Views[h.ID]
@@ -130,46 +130,50 @@ func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
 	if h.IsMerged() || !member {
 		hasData := !destroyed(&v) && len(v.Region.Peers) > 0
 		if hasData || log.Last.Index > 0 {
-			return fmt.Sprintf("its peer of region %d is destroyed and the log is removed", h.ID)
+			return n.lacks("", "its peer of region %d is destroyed and the log is removed", h.ID)
 		}
-		return ""
+		return nil
 	}
 	leaderView := leader.View(h.ID)
 	inLeadersTerm := v.Term == leaderView.Term && v.Term == s.Entry.Term
 	follows := v.Peer == peer && v.Leader == leaderView.Peer && inLeadersTerm
-	appliedAll := v.Applied.Index == s.Entry.Index && log.Last.Index == s.Entry.Index && log.Install == nil
+	appliedAll := v.Applied.Index == s.Entry.Index && log.Last.Index == s.Entry.Index
 	logTooLong := n.cfg.Limits.CompactEntries > 0 && log.Last.Index-log.Truncated.Index > compactEntries
 	switch {
+	case log.Install != nil:
+		return n.lacks("2cc.11", "the installation of region %d's snapshot ends", h.ID)
 	case !follows || !appliedAll:
-		return fmt.Sprintf("peer %v follows region %d's leader and has applied its whole log", peer, h.ID)
-	case s.Merging != nil || s.Conf.AutoLeave:
-		return fmt.Sprintf("the merge or the joint configuration ends: %v", s)
+		return n.lacks("", "peer %v follows region %d's leader and has applied its whole log", peer, h.ID)
+	case s.Merging != nil:
+		return n.lacks("3bc.9", "the merge ends: %v", s)
+	case s.Conf.AutoLeave:
+		return n.lacks("", "the joint configuration ends: %v", s)
 	case n == leader && logTooLong:
-		return fmt.Sprintf("region %d's log is compacted", h.ID)
+		return n.lacks("2cb.4", "region %d's log is compacted", h.ID)
 	}
-	return ""
+	return nil
 }
 
 // refusesWrites writes to each region and returns the first store that refuses. It is a goal for
 // tickUntil.
-func (w *world) refusesWrites() (*node, string) {
+func (w *world) refusesWrites() *unmet {
 	for _, h := range w.live() {
 		n := w.leader(h)
 		if n == nil {
 			return w.lacksLeader()
 		}
 		if r := w.probe(n.put(h)); !r.OK() {
-			return n, "a write succeeds, but " + r.String()
+			return n.lacks("", "a write succeeds, but %v", r)
 		}
 	}
-	return nil, ""
+	return nil
 }
 
 // probeRegion sends a region one request of each kind that the stage covers.
 func (w *world) probeRegion(h *regionmodel.History) {
 	n := w.leader(h)
 	s := h.Last()
-	w.succeeds("2bc.3", n.read(h))
+	w.succeeds(n.read(h))
 
 	// Choose a peer that isn't on the leader's store, if the region has one.
 	other := s.Peers[0]
@@ -190,9 +194,10 @@ func (w *world) probeRegion(h *regionmodel.History) {
 		w.probe(n.changePeer(h, role, other))
 	}
 	if at := w.splitKeys(h); w.has("3bb.11") && len(at) > 0 {
-		w.succeeds("3bb.11", n.split(h, at[:1]))
-		_, want := w.lacksLeader()
-		n.check(want == "", "3bb.11", "without a tick: %s", want)
+		w.succeeds(n.split(h, at[:1]))
+		if u := w.lacksLeader(); u != nil {
+			n.fail("3bb.11", "without a tick: %s", u.want)
+		}
 	}
 }
 
@@ -201,7 +206,7 @@ func (w *world) probeRegion(h *regionmodel.History) {
 // printed on failure.
 func (w *world) probe(r *request) *request {
 	w.run(untilIdle)
-	r.node.check(r.Answered(), "2ba.6 2bb.5 2bc.3 5c.1 5d.3 5e.5", "an answer to %s without a tick", r.Name)
+	r.node.check(r.Answered(), "5c.1 5d.3", "an answer to %s without a tick", r.Name)
 	if r.OK() {
 		w.story = w.story[:len(w.story)-1]
 	}
@@ -209,6 +214,8 @@ func (w *world) probe(r *request) *request {
 }
 
 // succeeds is like probe, but the request must also succeed.
-func (w *world) succeeds(rules string, r *request) {
-	r.node.check(w.probe(r).OK(), rules, "success, but %v", r.Request)
+func (w *world) succeeds(r *request) {
+	if !w.probe(r).OK() {
+		r.node.failf("", r.Name+" succeeds", "%v", r.Request)
+	}
 }

@@ -4,7 +4,6 @@
 package storemodel
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -105,7 +104,7 @@ func (w *world) keepBusy(leader *node, busy *regionmodel.History) {
 	for range electionTicks/storeHeartbeatTicks + 1 {
 		var heartbeats []storePair
 		for range storeHeartbeatTicks {
-			w.succeeds("5e.5", leader.read(busy))
+			w.succeeds(leader.read(busy))
 			talking, sent := w.listen(busy.ID)
 			if talking != 0 {
 				w.sayf("region %d sends a message, so it is awake", talking)
@@ -134,13 +133,14 @@ func (n *node) checkHeartbeats(h *regionmodel.History, heartbeats []storePair) {
 func (w *world) crashHibernating(n *node) {
 	w.sayf("store %d crashes and stays down", n.ID)
 	n.Crash(storetest.KeepAll)
-	w.tickUntil("liveness", "5e.7", func() (*node, string) {
+	survivor := w.nodes[int(n.ID)%len(w.nodes)] // the next store, whose state a failure shows
+	w.tickUntil("liveness", func() *unmet {
 		for _, h := range w.live() {
 			if len(h.Last().Conf.Voters) > 2 && w.leader(h) == nil {
-				return w.victim, fmt.Sprintf("region %d has a new leader", h.ID)
+				return survivor.lacks("5e.7", "region %d has a new leader", h.ID)
 			}
 		}
-		return nil, ""
+		return nil
 	})
 	n.start()
 }

@@ -214,6 +214,8 @@ func (w *world) serveMany(ask func(*node, *regionmodel.History) *request) {
 	})
 	w.run(untilIdle)
 	for _, r := range requests {
-		r.node.check(r.OK(), "2ba.6 2bb.5 2bc.3 5c.1 5d.3", "success without a tick, but %v", r.Request)
+		if !r.OK() {
+			r.node.failf("", r.Name+" succeeds without a tick", "%v", r.Request)
+		}
 	}
 }

@@ -174,14 +174,16 @@ func (n *node) before(e store.Effect) {
 	case store.WriteLog:
 		// n.Effects holds the turn's remaining effects, starting with e.
 		writesAgain := slices.ContainsFunc(n.Effects[1:], simstore.Is[store.WriteLog])
-		n.check(!writesAgain, "2ba.4", "one log write per turn")
+		if writesAgain {
+			n.failf("2ba.4", "one log write per turn", "a second write")
+		}
 	case store.SyncLog:
 		n.syncingLogs = n.logs
 	case store.SyncData:
-		n.check(running[store.SyncData](n) == 0, "2cb.10", "one data sync at a time")
+		n.checkJobs(running[store.SyncData](n), 1, "2cb.10", "one data sync at a time")
 		n.syncingRecords = n.records
 	case store.Apply:
-		n.check(running[store.Apply](n) == 0, "5d.2", "one Apply at a time")
+		n.checkJobs(running[store.Apply](n), 1, "5d.2", "one Apply at a time")
 	case store.Stream:
 		n.checkStream(&e.Header)
 	case store.Install:
@@ -193,10 +195,13 @@ func (n *node) before(e store.Effect) {
 // region as it was at the snapshot's position.
 func (n *node) checkStream(header *snapshot.Header) {
 	limit := n.cfg.Limits.WithDefaults().MaxSnapshots
-	n.checkInvariant("bounded", running[store.Stream](n) < limit, "2cc.2", "at most MaxSnapshots streams")
+	n.checkJobs(running[store.Stream](n), limit, "2cc.2", named("bounded", "at most MaxSnapshots streams"))
 	s := n.stateAt(header.RegionID, header.Position.Index)
 	describesState := s.Entry.Term == header.Position.Term && s.IsRegion(&header.Region) && s.HasConf(&header.ConfState)
-	n.check(describesState, "2cc.1", "a snapshot at %d describes %v", s.Entry.Index, s)
+	if !describesState {
+		n.failf("2cc.1", fmt.Sprintf("a snapshot at %d/%d describes %v", s.Entry.Index, s.Entry.Term, s),
+			"term %d, %v", header.Position.Term, &regionmodel.State{Region: header.Region, Conf: header.ConfState})
+	}
 }
 
 // checkInstall checks a store that is about to install a snapshot.

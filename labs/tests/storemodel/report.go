@@ -55,13 +55,11 @@ func describeConfig(cfg *store.Config) (text string) {
 }
 
 // has reports whether the stage under test has the rule with this id, such as "2bc.11".
-func (w *world) has(id string) bool {
-	return slices.ContainsFunc(w.script.Rules, func(r explain.Rule) bool { return r.ID[len("INV-"):] == id })
-}
+func (w *world) has(id string) bool { return explain.Find(w.script.Rules, id).ID != "" }
 
 // failf fails the case. want says what should hold, and format and args say what holds instead.
-// rules lists the ids of the rules, from all stages, that require the check, such as "2ba.4
-// 2cb.10".
+// rules lists the ids of the rules, from all stages, that are broken if the check fails, such as
+// "2ba.2 2cc.7". It may be empty.
 func (n *node) failf(rules, want, format string, args ...any) {
 	name := fmt.Sprint("store ", n.ID)
 	n.report(name, rules, name+": "+want, fmt.Sprintf(format, args...))
@@ -78,6 +76,13 @@ func (n *node) fail(rules, want string, args ...any) {
 func (n *node) check(ok bool, rules, want string, args ...any) {
 	if !ok {
 		n.fail(rules, want, args...)
+	}
+}
+
+// checkJobs checks that the store may start a job while others of its kind are running.
+func (n *node) checkJobs(others, limit int, rules, want string) {
+	if others >= limit {
+		n.failf(rules, want, "it starts one while %d are running", others)
 	}
 }
 
@@ -114,7 +119,7 @@ func (w *world) report(about, rules, want, got string) {
 			steps = append(steps, "    "+effect)
 		}
 	}
-	explain.Cite(w.c, w.script.Rules, rules, strings.Join(steps, "\n"), want, got)
+	explain.Find(w.script.Rules, rules).Failed(w.c, strings.Join(steps, "\n"), want, got)
 }
 
 // lastEffects returns the most recently recorded effects whose text contains the first argument. It

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"slices"
 
 	"tinykv/internal/explain"
 	"tinykv/kv/raftstore/replica"
@@ -84,7 +83,7 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 	w.region = w.model.Region(1)
 
 	w.sayf("ticks until all regions have leaders")
-	w.tickUntil("liveness", "2ba.6 2bc.10", w.lacksLeader)
+	w.tickUntil("liveness", w.lacksLeader)
 	if w.size.keys > 0 {
 		w.fill()
 	}
@@ -258,45 +257,41 @@ func (w *world) tick(ticks int) {
 	}
 }
 
-// goal returns the first unmet condition and the store it applies to. The text is empty if all
-// conditions are met.
-type goal func() (*node, string)
+// goal returns the first unmet condition, or nil.
+type goal func() *unmet
+
+// unmet is a condition that a store has yet to meet, and the rules that it breaks if it never does.
+type unmet struct {
+	node        *node
+	rules, want string
+}
+
+// lacks returns a condition that the store has yet to meet.
+func (n *node) lacks(rules, want string, args ...any) *unmet {
+	return &unmet{n, rules, fmt.Sprintf(want, args...)}
+}
 
 // tickUntil advances time until a goal is reached. After 50 election timeouts it fails the case,
-// citing the given invariant and rules.
-func (w *world) tickUntil(invariant, rules string, missing goal) {
+// naming the given invariant.
+func (w *world) tickUntil(invariant string, missing goal) {
 	for ticks := 1; ; ticks++ {
 		w.tick(1)
-		n, want := missing()
-		if want == "" {
+		u := missing()
+		if u == nil {
 			return
 		}
 		if ticks == 50*electionTicks {
-			n.failInvariant(invariant, n.stalledRules()+rules, "after %d ticks: %s", ticks, want)
+			u.node.failInvariant(invariant, u.rules, "after %d ticks: %s", ticks, u.want)
 		}
 	}
-}
-
-// stalledRules returns the ids of the rules covering the work that the store is stuck on, each
-// followed by a space. They are more informative than the general progress rules.
-func (n *node) stalledRules() (rules string) {
-	for _, v := range n.Views {
-		if v.Installing {
-			rules = "2cc.11 "
-		}
-	}
-	if slices.ContainsFunc(n.pending(), func(r *request) bool { return r.node == n && r.leaderOnly }) {
-		rules += "2bc.4 "
-	}
-	return rules
 }
 
 // lacksLeader is a goal that is reached when every region has a leader.
-func (w *world) lacksLeader() (*node, string) {
+func (w *world) lacksLeader() *unmet {
 	for _, h := range w.live() {
 		if w.leader(h) == nil {
-			return w.victim, fmt.Sprintf("region %d has a leader", h.ID)
+			return w.victim.lacks("", "region %d has a leader", h.ID)
 		}
 	}
-	return nil, ""
+	return nil
 }

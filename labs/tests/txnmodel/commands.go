@@ -28,25 +28,24 @@ const (
 
 var keys = []string{"a", "b", "ab"}
 
-// Run runs one generated case on an empty store.
-func Run(c *explain.Case, rules Rules) {
-	s := newStore(c, rules)
+// Run runs one generated case on an empty store, and checks the commands that a stage grades. A
+// failure may cite one of the stage's rules.
+func Run(c *explain.Case, stage string, rules ...explain.Rule) {
+	s := newStore(c, stage, rules)
 	// The mix varies from case to case (swarm testing, Groce et al. 2012). A case with a single key
 	// builds up a long history. One with many async commits reaches the rare async commit states.
 	s.names = keys[:explain.Pick(c, 1, 1, 2, 3)]
 	s.asyncOneIn = explain.Pick(c, 8, 2, 1)
 	s.fill()
 
-	// A stage gets additional commands if it has rules for them. Repeating a command makes it more
-	// likely.
+	// Each stage adds the commands that it grades. Repeating a command makes it more likely.
 	commands := []func(){s.prewrite, s.prewrite, s.prewrite, s.commit, s.commit, s.rollback, s.lock}
-	if rules.Get.ID != "" {
+	switch stage {
+	case "4b":
 		commands = append(commands, s.get, s.get, s.get, s.prewrite, s.commit, s.rollback, s.invalid)
-	}
-	if rules.Scan.ID != "" {
+	case "4c":
 		commands = append(commands, s.scan, s.scan, s.status, s.status, s.status, s.resolve)
-	}
-	if rules.Lock.ID != "" {
+	case "4e":
 		commands = append(commands, s.lock, s.lock, s.lock, s.lock, s.unlock, s.unlock, s.commit, s.status)
 	}
 	for range c.Steps(25) {
@@ -94,7 +93,7 @@ func (s *store) prewrite() {
 		req.Secondaries = inputs(names[1:])
 	}
 	prewrite := func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.Prewrite(snap, req) }
-	s.run(s.rules.Prewrite, l.text, req, prewrite, func(got outcome) { s.checkPrewrite(got, req) })
+	s.run("4b", l.text, req, prewrite, func(got outcome) { s.checkPrewrite(got, req) })
 }
 
 // opSigns holds the sign that precedes a mutation's key in the command text. A put has none.
@@ -161,7 +160,7 @@ func (s *store) invalid() {
 	}
 	l := s.line("%s %d %s", name, start, explain.Bytes(key))
 	mustFail := func(got outcome) { s.expect(got, []error{want}, nil, nil) }
-	s.run(s.rules.Reported, l.text, nil, command, mustFail)
+	s.run("4b", l.text, nil, command, mustFail)
 }
 
 func (s *store) lock() {
@@ -194,7 +193,7 @@ func (s *store) lock() {
 	req.Force = l.flag("force", 5)
 	req.OnlyIfExists = l.flag("if-exists", 10)
 	lock := func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.LockKeys(snap, req) }
-	s.run(s.rules.Lock, l.text, req, lock, func(got outcome) { s.checkLock(got, req) })
+	s.run("4e", l.text, req, lock, func(got outcome) { s.checkLock(got, req) })
 }
 
 func (s *store) unlock() {
@@ -203,7 +202,7 @@ func (s *store) unlock() {
 	// Many locks have a for-update timestamp of start+12, so 11 just misses them and 12 covers
 	// them.
 	forUpdateTS := start + explain.Pick[uint64](s.c, 99, 0, 11, 12)
-	s.runOnEachKey(s.rules.Unlock, names, keysCommand{
+	s.runOnEachKey("4e", names, keysCommand{
 		text: fmt.Sprintf("unlock %d %d", start, forUpdateTS),
 		run: func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
 			return txn.UnlockKeys(snap, keys, start, forUpdateTS)
@@ -222,7 +221,7 @@ func (s *store) commit() {
 	if s.commitsBelowOlderRecord(names, map[uint64]uint64{start: commitTS}) {
 		return
 	}
-	s.runOnEachKey(s.rules.Commit, names, keysCommand{
+	s.runOnEachKey("4b", names, keysCommand{
 		text: fmt.Sprintf("commit %d %s", start, tsText(commitTS)),
 		run: func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
 			return txn.Commit(snap, keys, start, commitTS)
@@ -255,7 +254,7 @@ func (s *store) commitsBelowOlderRecord(names []string, commits map[uint64]uint6
 func (s *store) rollback() {
 	names := s.someKeys()
 	start := s.start(names[0])
-	s.runOnEachKey(s.rules.Rollback, names, keysCommand{
+	s.runOnEachKey("4c", names, keysCommand{
 		text: fmt.Sprintf("rollback %d", start),
 		run: func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
 			return txn.Rollback(snap, keys, start)
@@ -270,7 +269,7 @@ func (s *store) resolve() {
 	if s.commitsBelowOlderRecord(names, ended) {
 		return
 	}
-	s.runOnEachKey(s.rules.Resolve, names, keysCommand{
+	s.runOnEachKey("4c", names, keysCommand{
 		text:  "resolve " + text + " on",
 		input: ended,
 		run: func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
@@ -328,7 +327,7 @@ func (s *store) status() {
 		status, k, err := got.status(req)
 		s.expect(got, []error{err}, status, union(got.before, state{key: k}))
 	}
-	s.run(s.rules.Status, l.text, req, command, check)
+	s.run("4c", l.text, req, command, check)
 }
 
 // keysCommand is a command that does the same thing to each of its keys, or nothing if it fails on
@@ -340,8 +339,8 @@ type keysCommand struct {
 	effect func(o outcome, key string) (keyState, error) // what the contract requires for one key
 }
 
-// runOnEachKey runs a command on some keys. It checks the outcome unless rule is the zero Rule.
-func (s *store) runOnEachKey(rule explain.Rule, names []string, cmd keysCommand) {
+// runOnEachKey runs a command on some keys. For gradedIn, see store.run.
+func (s *store) runOnEachKey(gradedIn string, names []string, cmd keysCommand) {
 	keys := inputs(names)
 	var input any = keys
 	if cmd.input != nil {
@@ -361,5 +360,5 @@ func (s *store) runOnEachKey(rule explain.Rule, names []string, cmd keysCommand)
 		}
 		s.expect(got, errs, nil, after)
 	}
-	s.run(rule, cmd.text+" "+list(names), input, command, check)
+	s.run(gradedIn, cmd.text+" "+list(names), input, command, check)
 }

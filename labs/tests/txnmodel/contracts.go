@@ -201,6 +201,10 @@ func latePrewrite(req txn.PrewriteRequest, commits []uint64, got txn.Prewritten)
 // checkPrewrite checks the outcome of a prewrite against its contract.
 func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 	result := got.result.(txn.Prewritten)
+	got.repeats = slices.ContainsFunc(req.Mutations, func(m txn.Mutation) bool {
+		k := got.before[string(m.Key)]
+		return k.lockedBy(req.StartTS) && k.Lock.Kind != mvcc.KindPessimistic
+	})
 	found := got.obstacles(req)
 	want := txn.Prewritten{Locked: found.locked}
 	failure := found.failure
@@ -210,18 +214,6 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 	if committed && !commitIsHidden {
 		want = latePrewrite(req, found.commits, result)
 		failure = nil
-	}
-
-	// Choose the rule to cite on failure. The default is s.rules.Prewrite.
-	conflict, _ := errors.AsType[*txn.WriteConflictError](failure)
-	rolledBack := conflict != nil && conflict.Reason == txn.SelfRolledBack
-	switch {
-	case committed || rolledBack:
-		s.Rule = s.rules.Late
-	case errors.As(failure, new(*txn.AlreadyExistError)):
-		s.Rule = s.rules.Insert
-	case failure == nil && got.err == nil:
-		s.Rule = s.rules.AllOrNone
 	}
 
 	writesNothing := committed || failure != nil || want.Locked != nil

@@ -71,7 +71,7 @@ func (s *store) get() {
 		want, locked := got.read(key, read)
 		s.expect(got, []error{locked}, answer{Value: want, Found: want != nil}, got.before)
 	}
-	s.run(s.rules.Get, l.text, []any{input, read}, get, check)
+	s.run("4b", l.text, []any{input, read}, get, check)
 }
 
 func (s *store) scan() {
@@ -96,7 +96,7 @@ func (s *store) scan() {
 		return pairs, nil, err
 	}
 	check := func(got outcome) { s.expect(got, nil, got.scan(options, read), got.before) }
-	s.run(s.rules.Scan, l.text, []any{options, read}, command, check)
+	s.run("4c", l.text, []any{options, read}, command, check)
 }
 
 // bound draws a scan bound option, which may be empty.

@@ -22,19 +22,6 @@ import (
 	"tinykv/labs/tests/spy"
 )
 
-// Rules holds a handout's rules, by the command that can violate them. A command without a rule is
-// not checked.
-type Rules struct {
-	Get, Prewrite, Commit, Scan, Rollback, Status, Resolve, Lock, Unlock explain.Rule
-
-	// In three situations, an incorrect prewrite violates one of these rules instead of Prewrite.
-	// Late: its transaction is already committed or rolled back. Insert: it inserts a key that has
-	// a value. AllOrNone: it returns no error, and none is expected.
-	Late, Insert, AllOrNone explain.Rule
-
-	Reported explain.Rule // storage errors, and everything common to all commands
-}
-
 // keyState is everything stored for a key.
 type keyState struct {
 	Lock    *mvcc.Lock
@@ -55,7 +42,8 @@ type state map[string]keyState
 type store struct {
 	explain.History
 	c      *explain.Case
-	rules  Rules
+	stage  string
+	rules  []explain.Rule
 	engine engine.Engine
 	snap   engine.Snapshot
 	now    state
@@ -67,15 +55,17 @@ type store struct {
 
 // outcome is what a command did.
 type outcome struct {
+	command       string // its name, such as "prewrite"
 	result        any
 	err           error
 	diskFailed    bool
 	before, after state
 	reader        *mvcc.Reader // reads the prior state
+	repeats       bool         // a prewrite finds a key that its transaction has already prewritten
 }
 
-func newStore(c *explain.Case, rules Rules) *store {
-	s := &store{History: explain.History{T: c, Rule: rules.Reported}, c: c, rules: rules, now: state{}}
+func newStore(c *explain.Case, stage string, rules []explain.Rule) *store {
+	s := &store{History: explain.History{T: c}, c: c, stage: stage, rules: rules, now: state{}}
 	var err error
 	s.engine, err = mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	s.Must("opening an engine", err)
@@ -123,22 +113,21 @@ func (st state) change(key mvcc.Key, f func(*keyState)) error {
 }
 
 // run runs a command and writes its batch. line is the command text for the report. input holds the
-// command's arguments, which the command must not modify. If rule is not the zero Rule, one disk
-// read may fail, and check is called with the outcome.
+// command's arguments, which the command must not modify. If the stage under test grades the
+// command, one disk read may fail, and check is called with the outcome.
 func (s *store) run(
-	rule explain.Rule,
+	gradedIn string,
 	line string,
 	input any,
 	command func(engine.Snapshot) (any, *engine.Batch, error),
 	check func(outcome),
 ) {
 	disk := &spy.Snapshot{Snapshot: s.snap, Once: true}
-	if rule.ID != "" && s.c.OneIn(8) {
+	if gradedIn == s.stage && s.c.OneIn(8) {
 		disk.FailAt = 1 + s.c.IntN(explain.Pick(s.c, 2, 8))
 		line += fmt.Sprintf("    (disk read %d fails)", disk.FailAt)
 	}
 	s.Logf("%s", line)
-	s.Rule = s.rules.Reported
 	unchanged := s.Unchanged("the request", input)
 	result, batch, err := command(disk)
 	unchanged()
@@ -146,13 +135,13 @@ func (s *store) run(
 	s.Check(err == nil || batch == nil, "no batch with an error", "a batch and %v", err)
 	got := outcome{result: result, err: err, diskFailed: disk.Failed, before: s.now, reader: mvcc.NewReader(s.snap)}
 	defer got.reader.Close()
+	got.command, _, _ = strings.Cut(line, " ")
 	if batch != nil && batch.Len() > 0 {
 		s.Must("writing the batch", s.engine.Write(batch, engine.Buffered))
 		s.load()
 	}
 	got.after = s.now
-	if rule.ID != "" {
-		s.Rule = rule
+	if gradedIn == s.stage {
 		check(got)
 	}
 }
@@ -162,13 +151,17 @@ func (s *store) run(
 // state after the command.
 func (s *store) expect(got outcome, errs []error, result any, after state) {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
-	if got.diskFailed {
-		// The command may return the disk error. It may also return the usual answer, because
-		// another key may have determined it.
-		s.Rule = s.rules.Reported
-		if errors.Is(got.err, spy.ErrDisk) {
-			errs = []error{spy.ErrDisk}
+	// After a failed read, the command may return the disk error. It may also return the usual
+	// answer, because another key may have determined it.
+	if got.diskFailed && errors.Is(got.err, spy.ErrDisk) {
+		errs = []error{spy.ErrDisk}
+	}
+	fail := func(rules, want, has string) {
+		if got.diskFailed {
+			rules = reported
 		}
+		s.Rule = explain.Find(s.rules, rules)
+		s.Check(false, want, "%s", has)
 	}
 	if len(errs) > 0 {
 		var wants []string
@@ -176,8 +169,9 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 			wants = append(wants, errorText(err))
 		}
 		wants = slices.Compact(wants)
-		want := strings.Join(wants[:min(len(wants), 4)], " or ")
-		s.Check(slices.Contains(wants, errorText(got.err)), want, "%s", errorText(got.err))
+		if !slices.Contains(wants, errorText(got.err)) {
+			fail(got.rulesOfMissing(errs[0]), strings.Join(wants[:min(len(wants), 4)], " or "), errorText(got.err))
+		}
 		s.Check(text(got.result) == "", "no result with the error", "%s", text(got.result))
 		return
 	}
@@ -186,15 +180,18 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 	// cost of building the text.
 	if got.err != nil || !reflect.DeepEqual(result, got.result) {
 		want := cmp.Or(text(result), "no error and an empty result")
-		s.Check(got.err == nil, want, "%s", errorText(got.err))
-		s.Check(text(got.result) == text(result), want, "%s", cmp.Or(text(got.result), "an empty result"))
+		if got.err != nil {
+			fail(got.rulesOfRefusal(), want, errorText(got.err))
+		}
+		if text(got.result) != text(result) {
+			fail(got.rulesOfResult(result), want, cmp.Or(text(got.result), "an empty result"))
+		}
 	}
 	both := union(after, got.after)
 	for _, key := range slices.Sorted(maps.Keys(both)) {
-		if !reflect.DeepEqual(after[key], got.after[key]) {
-			want := after[key].lines(key)
-			has := got.after[key].lines(key)
-			s.Check(want == has, want, "%s", has)
+		want, has := after[key], got.after[key]
+		if !reflect.DeepEqual(want, has) && want.lines(key) != has.lines(key) {
+			fail(got.rulesOfKey(got.before[key], want, has), want.lines(key), has.lines(key))
 		}
 	}
 }

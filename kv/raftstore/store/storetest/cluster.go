@@ -279,6 +279,13 @@ func (c *Cluster) Cite(rule Rule) (restore func()) {
 	return func() { c.Rule = old }
 }
 
+// Citing returns a copy of the cluster for one check that is about another rule than its test.
+func (c *Cluster) Citing(rule Rule) *Cluster {
+	other := *c
+	other.Rule = rule
+	return &other
+}
+
 // Check calls Fail if ok is false.
 func (c *Cluster) Check(ok bool, want, format string, args ...any) {
 	c.T.Helper()

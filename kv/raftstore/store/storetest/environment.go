@@ -50,7 +50,8 @@ func (env environment) Answer(a *replica.Answer, _ engine.Snapshot) {
 	}
 	c.Logf("store %d answers %s: %s", s.ID, r.Name, formatResult(a.Err))
 	if r.answer != nil {
-		c.Fail("one answer to "+r.Name, "two answers: %s, then %s", formatResult(r.answer.Err), formatResult(a.Err))
+		c.interrupt("A request is answered twice", "one answer to "+r.Name,
+			fmt.Sprintf("two answers: %s, then %s", formatResult(r.answer.Err), formatResult(a.Err)))
 	}
 	if r.Store != s || r.start != s.starts { // the request went to another store or predates a restart
 		c.Fail("a store answers the requests it has received since it started", "store %d answers %s", s.ID, r.Name)

@@ -212,12 +212,16 @@ func (s *Store) MustPut(key, value string) {
 	s.Cluster.MustSucceed(s.Put(key, value))
 }
 
-// MustSucceed calls Run and ends the test unless all the requests have succeeded.
+// MustSucceed calls Run and ends the test unless all the requests have succeeded. A valid request
+// can fail for many reasons, so the failure doesn't cite the test's rule.
 func (c *Cluster) MustSucceed(requests ...*Request) {
 	c.T.Helper()
 	c.Run()
 	for _, r := range requests {
-		c.Check(r.OK(), r.Name+" succeeds", "%s", r)
+		if !r.OK() {
+			c.diagnose(r.Name+" succeeds", r.String())
+			c.interrupt("A request doesn't succeed", r.Name+" succeeds", r.String())
+		}
 	}
 }
 

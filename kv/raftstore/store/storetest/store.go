@@ -76,7 +76,7 @@ func (s *Store) configure(cfg *store.Config) {
 func (s *Store) Start() {
 	s.Cluster.T.Helper()
 	if err := s.TryStart(); err != nil {
-		s.Cluster.Fail(fmt.Sprintf("store %d starts", s.ID), "error: %v", err)
+		s.Cluster.interrupt("A store doesn't start", fmt.Sprintf("store %d starts", s.ID), "error: "+err.Error())
 	}
 }
 

@@ -192,7 +192,7 @@ func (c *Cluster) WaitForLeader() *Store {
 		}
 		c.Tick(1)
 	}
-	c.Fail("a connected majority elects a leader", "%s", c)
+	c.interrupt("The test can't elect a leader", "a connected majority elects a leader", c.String())
 	return nil
 }
 
