@@ -28,7 +28,7 @@ type Store interface {
 	View(regionID uint64) *replica.View
 }
 
-// Register adds the RaftLog service to a store's server.
+// Register adds storepb.RaftLogServer to a store's server.
 func Register(g *grpc.Server, s Store) { storepb.RegisterRaftLogServer(g, service{store: s}) }
 
 type service struct {
