@@ -1,5 +1,5 @@
 // A store's fail points: those in its replicas, plus two on the request path.
-// doc/testing/fail-points.md describes them.
+// doc/reference/fail-points.md describes them.
 
 package node
 

@@ -309,7 +309,7 @@ func TestPlayServesWhileStoresFail(t *testing.T) {
 }
 
 // The leader crashes after applying a put but before responding. The client must report an unknown
-// outcome, and the value must be present. The session comes from doc/testing/fail-points.md.
+// outcome, and the value must be present. The session comes from doc/reference/fail-points.md.
 func TestWriteSurvivesACrashBeforeItsResponse(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play", "--stores", "3")

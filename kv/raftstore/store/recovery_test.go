@@ -1,5 +1,5 @@
 // A peer's lifecycle across crashes: replay must restore the pre-crash state.
-// doc/testing/bugs-we-had.md describes the bugs behind these tests.
+// labs/bugs/peers.toml describes the bugs behind these tests.
 //
 // A peer's id is usually 10*region + store, so peer 24 is region 2's peer on store 4.
 

@@ -8,7 +8,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -18,7 +18,6 @@ import (
 
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
-	"tinykv/labs/internal/combine"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/overlay"
 )
@@ -111,67 +110,81 @@ func TestThree(t *testing.T) { if n.C(3) != 6 { t.Fatal("C(3) is wrong") } }`
 	assert.Regexp(t, `TestThree:\n  Another mistake costs your 9c 9 points.\n.*C\(3\) is wrong`, out.String())
 }
 
-// Time runs out when 9a starts its second test. Stage 9c also has a mistake of its own, which only
-// its last test finds.
-func TestInfiniteLoopCostsLaterStagesNothingAtTheTimeLimit(t *testing.T) {
+// options returns the options for grading this code. Each stage has the given tests.
+func (s stack) options(t *testing.T, tests int) grade.Options {
 	root, table := referenceStack.write(t)
 	reference, err := overlay.Read(root)
 	require.NoError(t, err)
 	for i := range table {
-		table[i].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10, TimeoutSeconds: 1}}, 3)
+		table[i].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10, TimeoutSeconds: 1}}, tests)
 	}
-	table[2].Tests[2].Name = "TestThree"
-	student, _ := stack{"for {}", "return A(n) + 0", "return min(2*B(n), 4)"}.write(t)
-	const three = `package n_test; import ("testing"; "example.com/tiny/n")
-func TestThree(t *testing.T) { if n.C(3) != 6 { t.Fatal("wrong") } }`
-	require.NoError(t, overlay.Files{"labs/tests/9c/three_test.go": []byte(three)}.WriteTo(student))
-
-	ctx, timeIsUp := context.WithCancel(t.Context())
-	defer timeIsUp()
-	started := 0
-	r, err := grade.Run(ctx, grade.Options{
-		Root: student, Stages: table, Table: table, Reference: reference, Jobs: 1,
-		Observe: func(e grade.Event) {
-			if e.Stage == "9a" && e.Started != "" {
-				started++
-			}
-			if started == 2 {
-				timeIsUp()
-			}
-		},
-	})
-	require.NoError(t, err)
-	for i, points := range []int{0, 30, 20} {
-		assert.Equal(t, points, r.Stages[i].Points(), table[i].ID)
-	}
-	assert.Equal(t, grade.Blame{Stage: "9a"}, r.Stages[2].Tests[1].Blame)
+	student, _ := s.write(t)
+	return grade.Options{Root: student, Stages: table, Table: table, Reference: reference, Jobs: 1}
 }
 
-// Stage 9a has an ordinary mistake. Stage 9c hangs, and time runs out during its second test.
-func TestHangInALaterStageLeavesTimeToExplainOtherFailures(t *testing.T) {
-	root, table := referenceStack.write(t)
-	reference, err := overlay.Read(root)
-	require.NoError(t, err)
-	table[2].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10, TimeoutSeconds: 1}}, 2)
-	student, _ := stack{"return 0", "return A(n) + 0", "for {}"}.write(t)
+func stagePoints(r *grade.Report) (points []int) {
+	for _, s := range r.Stages {
+		points = append(points, s.Points())
+	}
+	return points
+}
 
-	ctx, timeIsUp := context.WithCancel(t.Context())
-	defer timeIsUp()
-	started := 0
-	r, err := grade.Run(ctx, grade.Options{
-		Root: student, Stages: table, Table: table, Reference: reference, Jobs: 1,
-		Observe: func(e grade.Event) {
-			if e.Stage == "9c" && e.Started != "" {
-				started++
+// Time runs out when the stage that hangs starts its second test.
+func TestHangCostsOtherStagesNothingAtTheTimeLimit(t *testing.T) {
+	for hangs, c := range map[string]struct {
+		code   stack
+		points []int
+	}{
+		"9a": {stack{"for {}", "return A(n) + 0", "return B(n) + B(n)"}, []int{0, 20, 20}},
+		"9c": {stack{"return 0", "return A(n) + 0", "for {}"}, []int{0, 20, 0}},
+	} {
+		ctx, timeIsUp := context.WithCancel(t.Context())
+		defer timeIsUp()
+		opts, started := c.code.options(t, 2), 0
+		opts.Observe = func(e grade.Event) {
+			if e.Stage == hangs && e.Started != "" {
+				if started++; started == 2 {
+					timeIsUp()
+				}
 			}
-			if started == 2 {
-				timeIsUp()
+		}
+		r, err := grade.Run(ctx, opts)
+		require.NoError(t, err)
+		assert.Equal(t, c.points, stagePoints(r), hangs)
+		assert.True(t, r.Interrupted)
+	}
+}
+
+// 9b has a mistake that only the test of 9c finds.
+func TestCacheGivesTheResultsOfANewRun(t *testing.T) {
+	cache := grade.Cache{Dir: t.TempDir()}
+	run := func(code stack) (r *grade.Report, started []string) {
+		opts := code.options(t, 1)
+		opts.Cache = cache
+		opts.Observe = func(e grade.Event) {
+			if e.Started != "" {
+				started = append(started, e.Stage)
 			}
-		},
-	})
-	require.NoError(t, err)
-	assert.Equal(t, 10, r.Stages[1].Points())
-	assert.Equal(t, []string{"there was no time to check whether another stage caused the failures in 9c"}, r.Notices)
+		}
+		r, err := grade.Run(t.Context(), opts)
+		require.NoError(t, err)
+		return r, started
+	}
+	code := stack{"return n + 0", "return 1", "return B(n) + B(n)"}
+	first, _ := run(code)
+	require.Equal(t, grade.Blame{Stage: "9b"}, first.Stages[2].Tests[0].Blame)
+
+	path := os.Getenv("PATH")
+	t.Setenv("PATH", "") // so that nothing can be compiled
+	again, started := run(code)
+	assert.Equal(t, first.Stages, again.Stages)
+	assert.Empty(t, started)
+
+	t.Setenv("PATH", path)
+	code.c = "return 3"
+	changed, started := run(code)
+	assert.Equal(t, []int{10, 10, 0}, stagePoints(changed))
+	assert.Equal(t, []string{"9c"}, started)
 }
 
 // nearDeadline is a context whose deadline is always a millisecond away and never arrives.
@@ -180,47 +193,30 @@ type nearDeadline struct{ context.Context }
 func (nearDeadline) Deadline() (time.Time, bool) { return time.Now().Add(time.Millisecond), true }
 
 func TestSearchMayUseAllTheTimeIfNoHiddenTestWaits(t *testing.T) {
-	root, table := referenceStack.write(t)
-	reference, err := overlay.Read(root)
-	require.NoError(t, err)
-	student, _ := stack{"return 1", referenceStack.b, "return B(n) + B(n)"}.write(t)
-	r, err := grade.Run(nearDeadline{t.Context()},
-		grade.Options{Root: student, Stages: table[2:], Table: table, Reference: reference})
+	opts := stack{"return 1", referenceStack.b, "return B(n) + B(n)"}.options(t, 1)
+	opts.Stages = opts.Stages[2:]
+	r, err := grade.Run(nearDeadline{t.Context()}, opts)
 	require.NoError(t, err)
 	assert.Equal(t, 10, r.Points(), r.Notices)
 }
 
-// Stage 9b's helper is in a file of its own and doesn't compile. The compiler reports this only
-// once it no longer sees the syntax error in another file.
-func TestUnfinishedHelperFileCostsOnlyTheStageThatUsesIt(t *testing.T) {
-	reference, table := referenceStack.write(t)
-	student, _ := stack{"return n + 0", "return helper(n)", "return B(n) + B(n)"}.write(t)
-	require.NoError(t, overlay.Files{
-		"n/helper.go": []byte("package n\n\nfunc helper(n int) int {}\n"),
-		"n/draft.go":  []byte("package n\n\nfunc draft(\n"),
-	}.WriteTo(student))
-	r, err := gradeTree(t.Context(), io.Discard,
-		gradeJob{course: reference, student: student, table: table, stages: table})
-	require.NoError(t, err)
-	for i, points := range []int{10, 0, 10} {
-		assert.Equal(t, points, r.Stages[i].Points(), table[i].ID)
+func TestCacheCompletesARunThatWasCutShort(t *testing.T) {
+	ctx, timeIsUp := context.WithCancel(t.Context())
+	defer timeIsUp()
+	opts := stack{"return 1", referenceStack.b, "return B(n) + B(n)"}.options(t, 1)
+	opts.Stages, opts.Cache = opts.Stages[2:], grade.Cache{Dir: t.TempDir()}
+	second := `package n_test; import "testing"; func TestSecond(*testing.T) {}`
+	require.NoError(t, overlay.Files{"labs/tests/9c/second_test.go": []byte(second)}.WriteTo(opts.Root))
+	opts.Stages[0].Tests = append(opts.Stages[0].Tests, course.Test{Name: "TestSecond", Points: 1})
+	opts.Observe = func(e grade.Event) {
+		if e.Done != nil {
+			timeIsUp()
+		}
 	}
-	assert.Contains(t, r.Stages[1].BuildError, "n/draft.go:")
-	assert.Contains(t, r.Notices, "stage 9a was tested without code that doesn't compile or that fails at startup: "+
-		"n/draft.go:3, helper (n/helper.go:3)")
-}
-
-func TestEditMakesTheResultsOfItsStageAndOfLaterOnesStale(t *testing.T) {
-	before, table := referenceStack.write(t)
-	reference, err := overlay.Read(before)
-	require.NoError(t, err)
-	after, _ := stack{referenceStack.a, "return n", referenceStack.c}.write(t)
-	fingerprint := func(root string, s course.Stage) string {
-		code, err := combine.Collect(root, reference, table)
+	for _, points := range []int{0, 11} {
+		r, err := grade.Run(ctx, opts)
 		require.NoError(t, err)
-		return grade.Fingerprint(root, code, s, "")
-	}
-	for _, s := range table {
-		assert.Equal(t, s.ID != "9a", fingerprint(before, s) != fingerprint(after, s), s.ID)
+		assert.Equal(t, points, r.Points())
+		ctx = t.Context()
 	}
 }

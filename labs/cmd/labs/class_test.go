@@ -3,9 +3,6 @@
 package main
 
 import (
-	"archive/zip"
-	"bytes"
-	"context"
 	"encoding/csv"
 	"io"
 	"os"
@@ -18,21 +15,16 @@ import (
 
 	"tinykv/internal/prerequisite"
 	"tinykv/internal/screen"
+	"tinykv/labs/course"
 	"tinykv/labs/internal/class"
+	"tinykv/labs/internal/handin"
 	"tinykv/labs/internal/overlay"
 )
 
 func zipped(t *testing.T, files overlay.Files) []byte {
-	var packed bytes.Buffer
-	archive := zip.NewWriter(&packed)
-	for _, name := range files.Paths() {
-		w, err := archive.Create(name)
-		require.NoError(t, err)
-		_, err = w.Write(files[name])
-		require.NoError(t, err)
-	}
-	require.NoError(t, archive.Close())
-	return packed.Bytes()
+	packed, err := handin.Zip(files)
+	require.NoError(t, err)
+	return packed
 }
 
 // sumSubmission returns a zip file of a workspace with this code.
@@ -88,7 +80,7 @@ func TestClassIsGradedFromABulkDownload(t *testing.T) {
 		"__MACOSX/._x": {},
 	}), 0o644))
 	var terminal strings.Builder
-	require.ErrorIs(t, gradeClass(t.Context(), &terminal, job, out), errSilent)
+	require.ErrorIs(t, gradeClass(t.Context(), &terminal, job, class.Options{Out: out}), errSilent)
 
 	rows := gradeRows(t, out)
 	var cells []string
@@ -116,41 +108,26 @@ func TestClassIsGradedFromABulkDownload(t *testing.T) {
 	}
 }
 
-// interrupter cancels a run when it prints a student's result.
-type interrupter struct{ cancel func() }
-
-func (i interrupter) Write(p []byte) (int, error) {
-	if bytes.Contains(p, []byte("1/2")) {
-		i.cancel()
+func TestVersionChangesWithAllThatCanChangeAGrade(t *testing.T) {
+	job, out := classJob(t, nil)
+	seen := map[string]bool{}
+	for i, change := range []func(){
+		func() {},
+		func() { job.stages[0].Tests = []course.Test{{Name: "TestTwo", Points: 3}} },
+		func() { job.stages[0].Tests[0].Points++ },
+		func() { job.stages[0].Tests[0].TimeoutSeconds++ },
+		func() { job.packs = []string{sumPack(t, secretTest)} },
+		func() { job.packs = []string{sumPack(t, "")} },
+		func() { require.NoError(t, overlay.Files{"labs/tests/9a/a.txt": {}}.WriteTo(job.course)) },
+	} {
+		change()
+		g, err := newGrader(job)
+		require.NoError(t, err)
+		version, err := g.keepResults(t.Context(), out)
+		require.NoError(t, err)
+		assert.False(t, seen[version], "change %d", i)
+		seen[version] = true
 	}
-	return len(p), nil
-}
-
-func TestClassGradesOnlyWhatIsNewOrChanged(t *testing.T) {
-	job, out := classJob(t, overlay.Files{"a.zip": sumSubmission(t, sumRight), "b.zip": sumSubmission(t, sumWrong)})
-	run := func() string {
-		var terminal strings.Builder
-		require.NoError(t, gradeClass(t.Context(), &terminal, job, out))
-		return terminal.String()
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	require.ErrorIs(t, gradeClass(ctx, interrupter{cancel}, job, out), errInterrupted)
-	assert.Equal(t, []string{"b", "", "", "waiting"}, gradeRows(t, out)[2][:4])
-
-	assert.Contains(t, run(), "To grade: 1.", "after ctrl-C")
-	assert.Contains(t, run(), "To grade: 0.")
-	require.NoError(t, overlay.Files{"b.zip": sumSubmission(t, sumRight)}.WriteTo(job.student))
-	assert.Contains(t, run(), "To grade: 1.", "after a new submission")
-	assert.Equal(t, []string{"b", "6", "6", "graded"}, gradeRows(t, out)[2][:4])
-
-	require.NoError(t, os.Remove(filepath.Join(job.student, "b.zip")))
-	job.packs = []string{sumPack(t, secretTest)}
-	assert.Contains(t, run(), "To grade: 1.", "with a pack")
-	job.packs = []string{sumPack(t, "_ = sum.Of()")}
-	assert.Contains(t, run(), "To grade: 1.", "with another pack")
-	require.NoError(t, overlay.Files{"labs/tests/9a/more_test.go": []byte("package stage9a_test")}.WriteTo(job.course))
-	assert.Contains(t, run(), "To grade: 1.", "with another course")
 }
 
 func TestWrongPackGivesNoGrade(t *testing.T) {
@@ -160,7 +137,7 @@ func TestWrongPackGivesNoGrade(t *testing.T) {
 	} {
 		job, out := classJob(t, overlay.Files{"a.zip": sumSubmission(t, sumRight)})
 		job.packs = []string{sumPack(t, body)}
-		assert.ErrorContains(t, gradeClass(t.Context(), io.Discard, job, out), want)
+		assert.ErrorContains(t, gradeClass(t.Context(), io.Discard, job, class.Options{Out: out}), want)
 		assert.Empty(t, gradeRows(t, out)[1][1], "the points")
 
 		job.flags.feedback = filepath.Join(t.TempDir(), "feedback.txt")
@@ -173,7 +150,8 @@ func TestWrongPackGivesNoGrade(t *testing.T) {
 
 func TestResultsAreNotWrittenAmongTheSubmissions(t *testing.T) {
 	job, _ := classJob(t, nil)
-	assert.ErrorContains(t, gradeClass(t.Context(), io.Discard, job, filepath.Join(job.student, "out")), "beside")
+	opts := class.Options{Out: filepath.Join(job.student, "out")}
+	assert.ErrorContains(t, gradeClass(t.Context(), io.Discard, job, opts), "beside")
 }
 
 func TestNoEscapeOfAStudentReachesTheTerminal(t *testing.T) {

@@ -30,11 +30,7 @@ With --export, write it as static files instead: they need no server and no netw
 overwrites files only in a directory that holds an earlier export.`,
 		Example: "  bin/labs book\n  bin/labs book --export site",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
-			}
+		RunE: inTree(func(cmd *cobra.Command, _ []string, here *workspace.Tree) error {
 			fmt.Fprintln(cmd.ErrOrStderr(), "Building the book. This takes a few seconds.")
 			files, err := here.Pages()
 			if err != nil {
@@ -59,7 +55,7 @@ overwrites files only in a directory that holds an earlier export.`,
 				return err
 			}
 			return serveBook(cmd, here, pages, address)
-		},
+		}),
 	}
 	command.Flags().StringVar(&address, "addr", "127.0.0.1:8080", "address to listen on; port 0 picks a free port")
 	command.Flags().StringVar(&export, "export", "", "write static files to this directory")

@@ -26,15 +26,11 @@ func bugsCommand() *cobra.Command {
 		Use: "bugs", Args: cobra.NoArgs,
 		Short: "Revert each real bug's fix: fault injection must find the bug",
 		Long: `Reintroduce each bug in labs/bugs in turn and search for it with fault injection. Each line shows
-the seed that finds the bug and the CPU time it took. doc/testing/bugs-we-had.md describes the bugs.
+the seed that finds the bug and the CPU time it took. labs/bugs describes the bugs.
 
 The exit status is 0 if all bugs were found, except those whose entry says what else is needed to
 find them.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
-			}
+		RunE: inTree(func(cmd *cobra.Command, _ []string, here *workspace.Tree) error {
 			bugs, err := mutant.LoadBugs(here.Root)
 			if err != nil {
 				return err
@@ -46,7 +42,7 @@ find them.`,
 				return errors.New("no such bug: run this in a clone of TinyKV, with names from labs/bugs")
 			}
 			return searchBugs(cmd, here.Root, bugs, time.Duration(minutes)*time.Minute, verbose)
-		},
+		}),
 	}
 	command.Flags().StringSliceVar(&only, "name", nil, "search only for the bugs with these `names`")
 	command.Flags().IntVar(&minutes, "minutes", 10, "time limit for each bug")

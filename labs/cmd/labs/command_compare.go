@@ -21,11 +21,7 @@ func init() {
 		Long: `Show each of a stage's functions as you wrote it and as the reference has it, and then the
 reference's helpers. Nothing is changed. On a terminal, the text opens in $PAGER or less.`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, stages, err := treeAndStages(args)
-			if err != nil {
-				return err
-			}
+		RunE: forStages(func(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage) error {
 			var text strings.Builder
 			for _, stage := range stages {
 				if err := compare(&text, here, stage); err != nil {
@@ -33,7 +29,7 @@ reference's helpers. Nothing is changed. On a terminal, the text opens in $PAGER
 				}
 			}
 			return page(cmd, text.String())
-		},
+		}),
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
 	"tinykv/labs/internal/report"
 )
 
@@ -83,7 +84,7 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	if err != nil {
 		return nil, err
 	}
-	submission, err := g.course.Read(job.student)
+	submission, err := g.course.Read(handin.Folder(job.student), ".")
 	if err != nil {
 		return nil, err
 	}

@@ -32,13 +32,9 @@ otherwise.`,
 		Example: "  bin/labs hint 1a\n  bin/labs hint 1a.2\n  bin/labs hint 1a.2 --tier 2\n" +
 			"  bin/labs hint 2ab.sendAppend",
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
-			}
+		RunE: inTree(func(cmd *cobra.Command, args []string, here *workspace.Tree) error {
 			return showHint(cmd.OutOrStdout(), here, args[0], tier)
-		},
+		}),
 	}
 	command.Flags().IntVar(&tier, "tier", 0, "show this tier: 1 the nudge, 2 the idea, 3 the approach")
 	register(command)

@@ -64,23 +64,19 @@ Without a STAGE, the command checks your fix or, if no hunt is in progress, star
 finished stage. The exit status is 1 if a test still fails with your fix.`,
 		Example: "  bin/labs hunt 2ab\n  bin/labs hunt\n  bin/labs hunt --answer",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, stages, err := treeAndStages(args)
-			if err != nil {
-				return err
-			}
+		RunE: forStages(func(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage) error {
 			h, err := findHunt(here) // nil if no hunt has started
 			if err != nil {
 				return err
 			}
 			out := cmd.OutOrStdout()
 			switch {
-			case answer && (h == nil || len(args) > 0):
+			case answer && (h == nil || cmd.Flags().NArg() > 0):
 				return errors.New("there is an answer only once a hunt has started: run make hunt STAGE=... first, " +
 					"then make hunt ANSWER=1")
 			case answer:
 				return h.printAnswer(out)
-			case h != nil && len(args) == 0:
+			case h != nil && cmd.Flags().NArg() == 0:
 				return h.check(cmd.Context(), out)
 			case h != nil && h.scratch.Root == here.Root:
 				return errors.New("a new hunt would replace this copy: run cd ../.. and start it from your workspace")
@@ -93,7 +89,7 @@ finished stage. The exit status is 1 if a test still fails with your fix.`,
 				seed = 1 + rand.Uint64N(9999)
 			}
 			return beginHunt(cmd.Context(), cmd.OutOrStdout(), here, stages, seed)
-		},
+		}),
 	}
 	command.Flags().BoolVar(&answer, "answer", false, "give up and show the bug")
 	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
@@ -165,7 +161,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 			return fmt.Errorf("plant a bug: %w", err)
 		}
 		isLastTry := i == len(mistakes)-1
-		failed, err := h.firstFailure(ctx, huntOrder(h.stage, isLastTry))
+		failed, err := h.firstFailure(ctx, out, huntOrder(h.stage, isLastTry))
 		if err != nil {
 			return err
 		}
@@ -216,20 +212,10 @@ func huntOrder(s course.Stage, all bool) []course.Test {
 
 // firstFailure runs tests in the scratch copy until one fails, and returns its result. It returns
 // nil if they all pass.
-func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.TestResult, error) {
-	opts, err := withReference(h.scratch, grade.Options{TraceDir: traceDir})
+func (h *hunt) firstFailure(ctx context.Context, out io.Writer, order []course.Test) (*grade.TestResult, error) {
+	tests, err := buildStage(ctx, out, h.scratch, h.stage, grade.Options{TraceDir: traceDir})
 	if err != nil {
-		return nil, err
-	}
-	tests, buildErr, err := grade.Build(ctx, opts, h.stage)
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	}
-	if err != nil {
-		return nil, err
-	}
-	if buildErr != "" {
-		return nil, fmt.Errorf("the code in %s does not compile:\n%s", workspace.ScratchDir, buildErr)
+		return nil, cmp.Or(ctx.Err(), fmt.Errorf("in %s: %w", workspace.ScratchDir, err))
 	}
 	defer tests.Close()
 	for _, t := range order {
@@ -277,7 +263,7 @@ func (h *hunt) check(ctx context.Context, out io.Writer) error {
 	if i := slices.IndexFunc(order, func(t course.Test) bool { return t.Name == h.Test }); i > 0 {
 		order[0], order[i] = order[i], order[0]
 	}
-	failed, err := h.firstFailure(ctx, order)
+	failed, err := h.firstFailure(ctx, out, order)
 	if err != nil {
 		return err
 	}

@@ -27,23 +27,19 @@ already used. No test depends on the helpers, so delete any you don't want.
 
 In the reference, the command changes nothing. It prints what a student writes and is given in each
 STAGE or, without a STAGE, the sizes of all stages.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, stages, err := treeAndStages(args)
-			if err != nil {
-				return err
-			}
+		RunE: forStages(func(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage) error {
 			reference, err := here.Reference()
 			if err != nil {
 				return err
 			}
 			if !here.Student {
-				return printSizes(cmd.OutOrStdout(), reference, stages, len(args) > 0)
+				return printSizes(cmd.OutOrStdout(), reference, stages, cmd.Flags().NArg() > 0)
 			}
 			if len(stages) != 1 {
 				return fmt.Errorf("specify one stage, as in make outline STAGE=%s", stages[0].ID)
 			}
 			return addOutline(cmd.OutOrStdout(), here, reference, stages[0])
-		},
+		}),
 	}
 }
 

@@ -37,17 +37,13 @@ The file describes your code as it is now. Run the command again after making ch
   go build -overlay "$(bin/labs overlay)" -o bin/tinykv ./kv/cmd/tinykv
   go test -overlay "$(bin/labs overlay 2aa)" -run TestOne ./labs/tests/2aa`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: inTree(func(cmd *cobra.Command, args []string, here *workspace.Tree) error {
 			id := strings.Join(args, "") // the only argument, or ""
 			if _, known := course.ByID(id); id != "" && id != course.Together.ID && !known {
 				return fmt.Errorf("there is no stage %q", id)
 			}
 			if current && id != "" {
 				return fmt.Errorf("specify either stage %s or --current, not both", id)
-			}
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
 			}
 			if current {
 				id = workspace.Written
@@ -67,7 +63,7 @@ The file describes your code as it is now. Run the command again after making ch
 			fmt.Fprintln(cmd.ErrOrStderr(), whose(own, strings.Fields(idle)...))
 			fmt.Fprintln(cmd.OutOrStdout(), path)
 			return nil
-		},
+		}),
 	}
 	command.Flags().BoolVar(&current, "current", false,
 		"use your finished stages, plus the last one that is started but unfinished")

@@ -10,6 +10,7 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/proof"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() { register(proofCommand()) }
@@ -23,11 +24,7 @@ func proofCommand() *cobra.Command {
 		Short: "Check the starter, the reference and the handouts",
 		Long: `Check the course: the starter compiles, each test fails at a stub and passes on the reference, and
 the commands in the handouts work. go doc ./labs/internal/proof lists the checks.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, stages, err := treeAndStages(args)
-			if err != nil {
-				return err
-			}
+		RunE: forStages(func(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage) error {
 			reference, err := here.Reference()
 			if err != nil {
 				return err
@@ -62,7 +59,7 @@ the commands in the handouts work. go doc ./labs/internal/proof lists the checks
 			}
 			fmt.Fprintf(out, "%s: %d stage(s) in %.0f s.\n", summary, len(stages), time.Since(start).Seconds())
 			return nil
-		},
+		}),
 	}
 	command.Flags().StringSliceVar(&only, "only", nil, "run only these checks")
 	command.Flags().BoolVar(&guided, "guided", false, "check guided workspaces, as created by make start GUIDED=1")

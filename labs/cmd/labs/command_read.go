@@ -36,11 +36,7 @@ The handout is shown in your locale's language (LC_ALL, LC_MESSAGES, LANG) if it
 translated, and in English otherwise. On a terminal, the text opens in $PAGER or less.`,
 		Example: "  bin/labs read 1a\n  bin/labs read 1a --answers\n  bin/labs read 2ba.code\n  bin/labs read put",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
-			}
+		RunE: inTree(func(cmd *cobra.Command, args []string, here *workspace.Tree) error {
 			if chapter, ok := course.ChapterByID(args[0]); ok {
 				text, err := renderChapter(cmd.OutOrStdout(), here, chapter)
 				if err != nil {
@@ -54,6 +50,7 @@ translated, and in English otherwise. On a terminal, the text opens in $PAGER or
 				return fmt.Errorf("there is no stage %s: make status lists all stages", id)
 			}
 			var text string
+			var err error
 			if wantsCode {
 				text, err = renderGivenCode(cmd.OutOrStdout(), here, stage)
 			} else {
@@ -63,7 +60,7 @@ translated, and in English otherwise. On a terminal, the text opens in $PAGER or
 				return err
 			}
 			return page(cmd, text)
-		},
+		}),
 	}
 	command.Flags().BoolVar(&answers, "answers", false, "also show the answers and all hints")
 	register(command)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,11 +47,7 @@ Without a FILE, the command lists the stored runs.`,
 		Example: "  bin/labs replay .labs/soak/2aa-TestElectionsUnderFaults-seed17.txt\n" +
 			"  bin/labs replay \\\n    .labs/traces/labs-tests-2aa-TestElectionsUnderFaults-seed17.trace",
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
-			}
+		RunE: inTree(func(cmd *cobra.Command, args []string, here *workspace.Tree) error {
 			if len(args) == 0 {
 				return listRuns(cmd.OutOrStdout(), here.Root)
 			}
@@ -64,7 +61,7 @@ Without a FILE, the command lists the stored runs.`,
 					kept.visualization)
 			}
 			return err
-		},
+		}),
 	}
 }
 
@@ -79,12 +76,10 @@ func listRuns(w io.Writer, root string) error {
 	}
 	var all []file
 	for _, pattern := range []string{soakDir + "/*.txt", traceDir + "/*.trace"} {
-		names, _ := filepath.Glob(filepath.Join(root, filepath.FromSlash(pattern)))
+		names, _ := fs.Glob(os.DirFS(root), pattern)
 		for _, name := range names {
-			info, err := os.Stat(name)
-			rel, relErr := filepath.Rel(root, name)
-			if err == nil && relErr == nil {
-				all = append(all, file{rel, info.ModTime()})
+			if info, err := os.Stat(filepath.Join(root, name)); err == nil {
+				all = append(all, file{name, info.ModTime()})
 			}
 		}
 	}
@@ -194,7 +189,7 @@ func readFields(file string) (header string, fields map[string]string, err error
 	fields = map[string]string{}
 	lines := bufio.NewScanner(f)
 	for n := 0; lines.Scan(); n++ {
-		line := strings.TrimRight(lines.Text(), "\r")
+		line := lines.Text()
 		if n == 0 {
 			header = line
 			continue

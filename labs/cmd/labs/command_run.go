@@ -31,11 +31,7 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 		Example: "  bin/labs test 1a\n  bin/labs test 1a --run TestSnapshot -v\n" +
 			"  bin/labs test 1 --json report.json\n" +
 			"  bin/labs test 2aa --run TestElectionsUnderFaults --seed 17",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
-			}
+		RunE: inTree(func(cmd *cobra.Command, args []string, here *workspace.Tree) error {
 			stages, err := selectedStages(here, args)
 			if err != nil {
 				return err
@@ -60,7 +56,7 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 				return errSilent
 			}
 			return nil
-		},
+		}),
 	}
 	f.add(command)
 	command.Flags().StringVar(&f.run, "run", "",

@@ -35,12 +35,8 @@ or breaks an invariant.
 A FILE is a saved run, a scene of your own, or a script from raft/rafttest/testdata.`,
 		Example: "  bin/labs scenes 2ab\n  bin/labs scenes mine.txt",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
-			}
-			err = runScenes(cmd, here, args[0])
+		RunE: inTree(func(cmd *cobra.Command, args []string, here *workspace.Tree) error {
+			err := runScenes(cmd, here, args[0])
 			if short {
 				return silentIfExited(err)
 			}
@@ -48,7 +44,7 @@ A FILE is a saved run, a scene of your own, or a script from raft/rafttest/testd
 				fmt.Fprintln(cmd.ErrOrStderr(), "You can watch the scenes, but not take over:", err)
 			}
 			return silentIfExited(err)
-		},
+		}),
 	}
 	command.Flags().BoolVar(&short, "short", false, "don't compile for the browser (you won't be able to take over)")
 	register(command)

@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,6 +19,7 @@ import (
 	"tinykv/internal/screen"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/soak"
 	"tinykv/labs/internal/workspace"
@@ -60,16 +59,12 @@ if all seeds have run and none failed.`,
 		Example: "  bin/labs soak 2aa --seeds 10000\n  bin/labs soak 2b --minutes 10 --jobs 4\n" +
 			"  bin/labs soak 2ab --run TestClusterKeepsItsLog --first 10001 --seeds 10000",
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
+		RunE: inTree(func(cmd *cobra.Command, args []string, here *workspace.Tree) error {
+			stages, err := course.Select(args...)
+			if slices.Equal(args, []string{course.Together.ID}) {
+				stages = []course.Stage{course.Together}
+			} else if err != nil {
 				return err
-			}
-			stages := []course.Stage{course.Together}
-			if !slices.Equal(args, []string{course.Together.ID}) {
-				if stages, err = course.Select(args...); err != nil {
-					return err
-				}
 			}
 			if f.minutes < 0 {
 				return errors.New("--minutes can't be negative")
@@ -81,7 +76,7 @@ if all seeds have run and none failed.`,
 				return errors.New("set SEEDS or MINUTES to a number above 0")
 			}
 			return soakStages(cmd.Context(), cmd.OutOrStdout(), here, stages, f)
-		},
+		}),
 	}
 	flags := command.Flags()
 	flags.Uint64Var(&f.seeds, "seeds", 1000, "number of seeds per test")
@@ -117,13 +112,7 @@ func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages [
 	if err != nil {
 		return err
 	}
-	seeded := map[string][]course.Test{}
-	for _, s := range stages {
-		if tests := testsToSoak(s, only); len(tests) > 0 {
-			seeded[s.ID] = tests
-		}
-	}
-	stages = slices.DeleteFunc(slices.Clone(stages), func(s course.Stage) bool { return seeded[s.ID] == nil })
+	stages = slices.DeleteFunc(slices.Clone(stages), func(s course.Stage) bool { return testsToSoak(s, only) == nil })
 	if len(stages) == 0 {
 		return errors.New("these stages have no seeded tests")
 	}
@@ -135,7 +124,7 @@ func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages [
 			stagesLeft := len(stages) - i
 			f.share = max(left/time.Duration(stagesLeft), 1) // 0 would mean no limit
 		}
-		result, err := soakStage(ctx, w, here, s, seeded[s.ID], f)
+		result, err := soakStage(ctx, w, here, s, testsToSoak(s, only), f)
 		// A stage may overrun its share while its last seeds finish. This doesn't take time from
 		// the others.
 		left -= min(result.Took, f.share)
@@ -186,9 +175,11 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 	defer binary.Close()
 	display := soakScreen{w: w, live: canMoveCursor(w), stage: s.ID, limit: f.share}
 	if s.ID == course.Together.ID {
-		if err := printOwnStages(w, here); err != nil {
+		own, err := here.Own(s.ID)
+		if err != nil {
 			return soak.Result{}, err
 		}
+		fmt.Fprintln(w, whose(own, "1", "6"))
 	}
 	first := f.first
 	if first == 0 {
@@ -222,16 +213,6 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 		printStageAtFault(ctx, w, binary, failures[0])
 	}
 	return result, storeErr
-}
-
-// printOwnStages says which of the student's stages the course.Together tests run.
-func printOwnStages(w io.Writer, here *workspace.Tree) error {
-	own, err := here.Own(course.Together.ID)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(w, whose(own, "1", "6"))
-	return nil
 }
 
 // printStageAtFault tells the student if a failure comes from a stage other than the one being
@@ -360,14 +341,11 @@ func storeFailure(root string, s course.Stage, f soak.Failure) (string, error) {
 	if f.Result.Output != "" {
 		fmt.Fprintf(&b, "\nOutput:\n\n%s\n", f.Result.Output)
 	}
-	dir := filepath.Join(root, filepath.FromSlash(soakDir))
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	file := path.Join(soakDir, name)
+	if err := (overlay.Files{file: []byte(b.String())}).WriteTo(root); err != nil {
 		return "", fmt.Errorf("store a failure: %w", err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, name), []byte(b.String()), 0o644); err != nil {
-		return "", fmt.Errorf("store a failure: %w", err)
-	}
-	return path.Join(soakDir, name), nil
+	return file, nil
 }
 
 // fileKind returns a file's kind based on its extension.
@@ -381,16 +359,7 @@ func fileKind(file string) string {
 // tracesOf returns the traces and visualizations for the failure's seed. Their names end in the
 // seed and an extension, as in "clusters-seed17.trace".
 func tracesOf(f soak.Failure) []string {
-	suffix := fmt.Sprintf("seed%d", f.Seed)
-	isOtherFile := func(name string) bool {
-		stem := strings.TrimSuffix(name, path.Ext(name))
-		rest, ok := strings.CutSuffix(stem, suffix)
-		if !ok || rest == "" {
-			return true
-		}
-		last := rest[len(rest)-1]
-		followsDigit := '0' <= last && last <= '9'
-		return followsDigit
-	}
+	ofSeed := regexp.MustCompile(fmt.Sprintf(`\Dseed%d\.\w+$`, f.Seed))
+	isOtherFile := func(name string) bool { return !ofSeed.MatchString(name) }
 	return slices.DeleteFunc(slices.Clone(f.Result.Traces), isOtherFile)
 }

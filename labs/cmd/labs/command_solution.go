@@ -62,11 +62,7 @@ func catchupCommand() *cobra.Command {
 Your code for a stage is kept if all its tests passed in their last run, or if it has no stubs and
 has not run here.`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, stages, err := treeAndStages(args)
-			if err != nil {
-				return err
-			}
+		RunE: forStages(func(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage) error {
 			if all {
 				return writeSolution(cmd, here, course.Before(here.Stages(), stages[0].ID), yes)
 			}
@@ -75,7 +71,7 @@ has not run here.`,
 				return err
 			}
 			return writeSolution(cmd, here, incomplete, yes)
-		},
+		}),
 	}
 	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	command.Flags().BoolVar(&all, "all", false, "also replace completed stages")
@@ -136,19 +132,23 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 	if err != nil {
 		return err
 	}
-	if len(solution.Changes) == 0 {
+	if len(solution) == 0 {
 		fmt.Fprintln(out, "Nothing to do: the files match the reference.")
 		return nil
 	}
 	fmt.Fprintln(out, "These files will be replaced with reference code:")
-	for _, name := range solution.Changes.Paths() {
+	for _, name := range solution.Paths() {
 		fmt.Fprintln(out, "  "+name)
 	}
 	const question = "Hints teach you more (make hint), and make compare changes nothing.\nReplace the files?"
 	if !yes && !confirmed(cmd, question) {
 		return errors.New("nothing was changed")
 	}
-	backup, err := solution.Write()
+	var ids []string
+	for _, stage := range stages {
+		ids = append(ids, stage.ID)
+	}
+	backup, err := here.Rewrite(solution, strings.Join(ids, "-"))
 	if err != nil {
 		return err
 	}

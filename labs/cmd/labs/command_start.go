@@ -32,7 +32,7 @@ If your class takes only some stages, list them with --stages. The workspace beg
 of them, and make status, make test and make submit count only those.`,
 		Example: "  bin/labs start --dir ../my-tinykv\n  bin/labs start --dir ../my-tinykv --from 2ab",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: inTree(func(cmd *cobra.Command, _ []string, here *workspace.Tree) error {
 			// With no words, Select returns all stages.
 			isSeparator := func(r rune) bool { return r == ',' || r == '，' || unicode.IsSpace(r) }
 			words := strings.FieldsFunc(strings.ToLower(taken), isSeparator)
@@ -40,10 +40,6 @@ of them, and make status, make test and make submit count only those.`,
 			if err == nil && from != "" {
 				stages, err = course.Select(from)
 			}
-			if err != nil {
-				return err
-			}
-			here, err := workspace.Find(".")
 			if err != nil {
 				return err
 			}
@@ -60,7 +56,7 @@ of them, and make status, make test and make submit count only those.`,
 			logf("Read %s without the answers:\n  make read STAGE=%s", handoutFile(here, first.Handout), first.ID)
 			logf("See your points and what is left to do:\n  make project%s", first.ID)
 			return nil
-		},
+		}),
 	}
 	command.Flags().StringVar(&dir, "dir", "", "the new directory, outside this tree")
 	command.Flags().StringVar(&from, "from", "",

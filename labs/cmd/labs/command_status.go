@@ -36,19 +36,15 @@ in a clone of your workspace a stage without stubs is "written, not run here".
 
 "2ac passed since" means that a bug in 2ac made tests fail, and that 2ac has passed its own tests
 since then. Run the stage again to see whether that bug is gone.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, stages, err := treeAndStages(args)
-			if err != nil {
-				return err
-			}
-			if len(args) == 0 {
-				if stages, err = here.Taken(here.Stages()); err != nil {
-					return err
-				}
-			}
+		RunE: forStages(func(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage) error {
 			last, err := report.ReadLast(here.Root)
 			if err != nil {
 				return err
+			}
+			if cmd.Flags().NArg() == 0 {
+				if stages, err = here.Taken(here.Stages()); err != nil {
+					return err
+				}
 			}
 			code, err := here.Collect()
 			if err != nil {
@@ -67,7 +63,7 @@ since then. Run the stage again to see whether that bug is gone.`,
 				fmt.Fprintln(out,
 					"This is the reference. Create a workspace with make start DIR=../my-tinykv.")
 			}
-			if len(args) == 0 {
+			if cmd.Flags().NArg() == 0 {
 				err = printOverview(out, lines)
 			} else {
 				err = errors.Join(report.Board(out, lines), printStubs(out, stages, here.Unimplemented))
@@ -88,7 +84,7 @@ since then. Run the stage again to see whether that bug is gone.`,
 				fmt.Fprintf(out, "next: make project%s    (%d of %d points)\n", next.Stage, next.Points, next.MaxPoints)
 			}
 			return nil
-		},
+		}),
 	}
 }
 

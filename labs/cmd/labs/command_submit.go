@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
@@ -21,16 +21,13 @@ func init() {
 	register(&cobra.Command{
 		Use:   "submit",
 		Short: "Write submission.zip, the file to hand in",
-		Long: `Write submission.zip, which holds the Go files that you have changed or added, whether or not you
-have committed them. The grader rebuilds your workspace from it. Nothing is uploaded.`,
+		Long: `Write submission.zip, which holds the Go files that you have changed or added, and the files that
+they embed, whether or not you have committed them. The grader rebuilds your workspace from it.
+Nothing is uploaded.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
-			}
+		RunE: inTree(func(cmd *cobra.Command, _ []string, here *workspace.Tree) error {
 			return writeSubmission(cmd.OutOrStdout(), here)
-		},
+		}),
 	})
 }
 
@@ -40,25 +37,21 @@ func writeSubmission(out io.Writer, here *workspace.Tree) error {
 		return errors.New("this is the scratch copy of make hunt, which doesn't have your code: " +
 			"run make submit in your workspace")
 	}
-	file := filepath.Join(here.Root, grade.SubmissionFile)
-	changed, err := grade.Submit(here)
+	file := filepath.Join(here.Root, handin.SubmissionFile)
+	changed, notices, err := handin.Submit(here)
 	if err != nil {
 		if _, statErr := os.Stat(file); statErr == nil {
 			err = fmt.Errorf("%w\nDon't hand in the existing %s: it may lack your latest work",
-				err, grade.SubmissionFile)
+				err, handin.SubmissionFile)
 		}
-		return fmt.Errorf("write %s: %w", grade.SubmissionFile, err)
+		return fmt.Errorf("write %s: %w", handin.SubmissionFile, err)
 	}
-	reference, err := here.Reference()
-	if err != nil {
-		return err
-	}
-	for _, notice := range grade.Unused(here.Root, reference, here.Stages(), nil) {
+	for _, notice := range notices {
 		if err := report.Note(out, notice); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintf(out, "Go files that you have changed or added: %d. No other files were packed.\n", len(changed))
+	fmt.Fprintf(out, "Go files and embedded files that you have changed or added: %d.\n", len(changed))
 	if err := printLastPoints(out, here); err != nil {
 		return err
 	}

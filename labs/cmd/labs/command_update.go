@@ -30,15 +30,11 @@ asks for confirmation. The update is one ordinary commit and works after any ame
 rebase.`,
 		Example: "  bin/labs update --dir ../my-tinykv",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			here, err := workspace.Find(".")
-			if err != nil {
-				return err
-			}
+		RunE: inTree(func(cmd *cobra.Command, _ []string, here *workspace.Tree) error {
 			logf := func(format string, args ...any) { fmt.Fprintf(cmd.OutOrStdout(), format+"\n", args...) }
 			proceed := func() bool { return yes || confirmed(cmd, "Update anyway?") }
 			return here.Update(cmd.Context(), dir, logf, proceed)
-		},
+		}),
 	}
 	command.Flags().StringVar(&dir, "dir", "", "the workspace")
 	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")

@@ -26,16 +26,12 @@ func init() {
 		Long: `Run the graded tests for the given stages, and rerun them whenever you save a file they depend on.
 Tests that failed last time run first. Saving stops the current run. Press ctrl-C to quit.`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, stages, err := treeAndStages(args)
-			if err != nil {
-				return err
-			}
+		RunE: forStages(func(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage) error {
 			files := watch.NewFiles(here.Root)
 			w := watcher{out: cmd.OutOrStdout(), here: here, stages: stages, flags: f, files: files}
 			watch.Loop(cmd.Context(), files.Changes(cmd.Context()), w.run)
 			return nil
-		},
+		}),
 	}
 	f.add(command)
 	command.Flags().StringVar(&f.run, "run", "",

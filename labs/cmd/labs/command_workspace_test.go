@@ -233,46 +233,30 @@ func TestCompletedStageNamesTheHandoutOfTheLocale(t *testing.T) {
 	assert.Contains(t, stepsAfter(t, "1a"), `"运行看看" in labs/handouts/1a.zh.md`)
 }
 
-func TestCompleteProjectLeadsToASoak(t *testing.T) {
+// endingAfter completes stages in a workspace that begins at from, and returns the student's next
+// steps.
+func endingAfter(t *testing.T, from string, passed ...string) string {
 	t.Chdir(t.TempDir())
-	here := &workspace.Tree{Root: ".", Student: true, Setup: workspace.Setup{From: "3ca"}}
-	ending := func(passed string) string {
-		s, _ := course.ByID(passed)
+	stages, err := course.Select(passed...)
+	require.NoError(t, err)
+	for _, s := range stages {
 		markComplete(t, s)
-		var out bytes.Buffer
-		require.NoError(t, printEnding(&out, here, s.Project))
-		return out.String()
 	}
-	for _, s := range course.After(course.Stages(), "3ca") {
-		if s.Project == 3 {
-			assert.Empty(t, ending(s.ID), "3ca is open")
-		}
-	}
-	assert.Contains(t, ending("3ca"), "make soak STAGE=all ")
-}
-
-func TestEndOfProjectTwoRecommendsOwnDesign(t *testing.T) {
-	t.Chdir(t.TempDir())
-	here := &workspace.Tree{Root: ".", Student: true, Setup: workspace.Setup{From: "2cc"}}
-	last, _ := course.ByID("2cc")
-	markComplete(t, last)
 	var out bytes.Buffer
-	require.NoError(t, printEnding(&out, here, last.Project))
-	assert.Contains(t, out.String(), "make read STAGE=6a")
+	here := &workspace.Tree{Root: ".", Student: true, Setup: workspace.Setup{From: from}}
+	require.NoError(t, printEnding(&out, here, stages[0].Project))
+	return out.String()
 }
 
-func TestEndOfProjectFourLeadsToTiKV(t *testing.T) {
+func TestCompleteProjectLeadsOn(t *testing.T) {
 	const page = "doc/reference/tikv.md"
 	require.FileExists(t, "../../../"+page)
 	require.True(t, workspace.IsHandedOut(page))
 
-	t.Chdir(t.TempDir())
-	here := &workspace.Tree{Root: ".", Student: true, Setup: workspace.Setup{From: "4e"}}
-	last, _ := course.ByID("4e")
-	markComplete(t, last)
-	var out bytes.Buffer
-	require.NoError(t, printEnding(&out, here, last.Project))
-	assert.Contains(t, out.String(), page)
+	assert.Empty(t, endingAfter(t, "3ca", "3cb"), "3ca is open")
+	assert.Contains(t, endingAfter(t, "3ca", "3c"), "make soak STAGE=all ")
+	assert.Contains(t, endingAfter(t, "2cc", "2cc"), "make read STAGE=6a")
+	assert.Contains(t, endingAfter(t, "4e", "4e"), page)
 }
 
 func readFile(t *testing.T, name string) string {

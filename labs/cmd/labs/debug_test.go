@@ -17,8 +17,8 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// enterWorkspace creates a workspace for the real course and changes into it.
-func enterWorkspace(t *testing.T) *student {
+// studentWithFiles writes the files of a workspace for the real course.
+func studentWithFiles(t *testing.T) *student {
 	prerequisite.Long(t, "make proof STAGE=tools")
 	clone, err := workspace.Find(".")
 	require.NoError(t, err)
@@ -28,22 +28,24 @@ func enterWorkspace(t *testing.T) *student {
 	files, err := workspace.Files(l.reference, course.Stages(), workspace.Setup{From: "1a"})
 	require.NoError(t, err)
 	require.NoError(t, files.WriteTo(l.dir))
+	return l
+}
+
+// enterWorkspace creates such a workspace and changes into it.
+func enterWorkspace(t *testing.T) *student {
+	l := studentWithFiles(t)
 	t.Chdir(l.dir)
 	return l
 }
 
-// skipFirstStage leaves 1a half written and finishes 2aa, 2ab and 2ac with the student's own code.
-func (l *student) skipFirstStage() {
+func TestOwnTestsRunAllFinishedStages(t *testing.T) {
+	l := enterWorkspace(t)
 	l.write("1a")
 	l.unwrite("1a", "EncodeKey")
 	for _, id := range []string{"2aa", "2ab", "2ac"} {
 		l.write(id)
 		l.declare(l.stage(id).Files()[0], "// This file is mine.")
 	}
-}
-
-func TestOwnTestsRunAllFinishedStages(t *testing.T) {
-	enterWorkspace(t).skipFirstStage()
 	out, err := typed(t, overlayCommand(), "", "--current")
 	require.NoError(t, err)
 	assert.Contains(t, out, "Your code: 1a, 2aa, 2ab, 2ac.")
@@ -121,27 +123,16 @@ func TestWorkspaceRefusesOtherFlags(t *testing.T) {
 	}
 }
 
-func TestAdviceToDebugHasTheSeed(t *testing.T) {
-	s, _ := course.ByID("2ab")
-	const command = "make project2ab RUN=TestGeneratedCalls"
-	for name, failed := range map[string]grade.TestResult{
-		"the test names its seed":   {Replay: command, TestReplays: []string{command + " SEED=11"}},
-		"a crash with a given seed": {Replay: command + " SEED=11"},
+func TestAdviceToDebugNamesTheCodeAndTheSeed(t *testing.T) {
+	s, _ := course.ByID("5a")
+	for want, failed := range map[string]grade.TestResult{
+		"PKG=./labs/tests/5a RUN=TestX SEED=7":          {Test: "TestX", TestReplays: []string{"make SEED=7"}},
+		"PKG=./labs/tests/5a RUN=TestX SEED=8":          {Test: "TestX", Replay: "make SEED=8"},
+		"PKG=./labs/tests/2ab RUN=Test STAGE=5a":        {Test: "TestStage2ab"},
+		"PKG=./labs/tests/2ab RUN=Test STAGE=5a SEED=9": {Test: "TestStage2ab", Replay: "make SEED=9"},
 	} {
-		failed.Test = "TestGeneratedCalls"
-		assert.Equal(t, "PKG=./labs/tests/2ab RUN=TestGeneratedCalls SEED=11", debugArguments(s, failed), name)
+		assert.Equal(t, want, debugArguments(s, failed))
 	}
-}
-
-func TestAdviceToDebugARepeatedStageNamesTheCode(t *testing.T) {
-	s, _ := course.ByID("5a")
-	assert.Equal(t, "PKG=./labs/tests/2ab RUN=Test STAGE=5a", debugArguments(s, grade.TestResult{Test: "TestStage2ab"}))
-}
-
-func TestAdviceToDebugARepeatedStageKeepsTheSeed(t *testing.T) {
-	s, _ := course.ByID("5a")
-	failed := grade.TestResult{Test: "TestStage2ab", Replay: "make project5a RUN=TestStage2ab SEED=11"}
-	assert.Equal(t, "PKG=./labs/tests/2ab RUN=Test STAGE=5a SEED=11", debugArguments(s, failed))
 }
 
 func TestCommandThatRepeatsATestKeepsTheFlags(t *testing.T) {

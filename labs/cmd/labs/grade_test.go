@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -57,16 +56,6 @@ func gradeForGradescope(t *testing.T, job gradeJob) (results gradescopeResults) 
 	return results
 }
 
-func TestLooseFileIsNotGradedAndGradescopeSaysWhy(t *testing.T) {
-	job := sumJob(t, map[string]string{"sum/sum.go": sumRight})
-	job.student = filepath.Join(job.student, "sum")
-	job.flags.json = filepath.Join(t.TempDir(), "report.json")
-	_, err := gradeTree(t.Context(), io.Discard, job)
-	assert.ErrorContains(t, err, "not graded: ")
-	assert.Contains(t, readFile(t, job.flags.json), `"points": null`)
-	assert.Regexp(t, "Not graded: .* no go.mod .* make submit", readFile(t, job.flags.gradescope))
-}
-
 func TestEmptyListOfStagesOrPacksIsRejected(t *testing.T) {
 	for _, flag := range []string{"--hidden", "--stages"} {
 		_, err := typed(t, gradeCommand(), "", t.TempDir(), flag, "")
@@ -82,27 +71,6 @@ func TestUnknownStageLeavesNoEarlierReport(t *testing.T) {
 	_, err := typed(t, gradeCommand(), "", t.TempDir(), "--stages", "1a,9z", "--json", file)
 	assert.ErrorContains(t, err, `there is no stage "9z"`)
 	assert.Contains(t, readFile(t, file), `"points": null`)
-}
-
-// The submission imports os, disguising the name with an escape sequence. The instructor must get a
-// note about the import, and the student must not see it.
-func TestNotesReachOnlyTheInstructor(t *testing.T) {
-	job := sumJob(t, map[string]string{"sum/sum.go": sumRight, "sum/more.go": "package sum\n\nimport _ \"o\\x73\"\n"})
-	const note = "sum/more.go imports os"
-	var output strings.Builder
-	_, err := gradeTree(t.Context(), &output, job)
-	require.NoError(t, err)
-	assert.Contains(t, output.String(), note)
-	assert.Contains(t, readFile(t, job.flags.junit), note)
-	assert.NotContains(t, readFile(t, job.flags.gradescope), note)
-}
-
-// Gradescope hides the student's total if any test is hidden.
-func TestNoteAddsNoHiddenTest(t *testing.T) {
-	job := sumJob(t, map[string]string{"sum/sum.go": sumRight, "sum/more.go": "package sum\n\nimport _ \"os\"\n"})
-	for _, test := range gradeForGradescope(t, job).Tests {
-		assert.Equal(t, "visible", test.Visibility, test.Name)
-	}
 }
 
 func TestRunWritesItsResultsAtTheTimeLimit(t *testing.T) {

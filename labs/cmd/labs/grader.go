@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +17,7 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
@@ -83,24 +84,20 @@ func splitLists(flag string, values []string) (items []string, err error) {
 
 // grader grades any number of submissions for a job.
 type grader struct {
-	job     gradeJob
-	course  *grade.Course
-	stages  []course.Stage           // job.stages, followed by the stages of the hidden packs
-	hidden  map[string]overlay.Files // the files of the pack that a stage is from, by stage ID
-	version string                   // changes with anything but a submission that can change a grade
+	job    gradeJob
+	course *handin.Course
+	stages []course.Stage           // job.stages, followed by the stages of the hidden packs
+	hidden map[string]overlay.Files // the files of the pack that a stage is from, by stage ID
+	cache  grade.Cache
 }
 
 // newGrader reads the course and the packs. It skips the directories in except.
 func newGrader(job gradeJob, except ...string) (*grader, error) {
-	c, err := grade.ReadCourse(job.course, job.table, except...)
+	c, err := handin.ReadCourse(job.course, job.table, except...)
 	if err != nil {
 		return nil, err
 	}
 	g := &grader{job: job, course: c, stages: slices.Clone(job.stages), hidden: map[string]overlay.Files{}}
-	g.version = runtime.Version() + " " + c.Version()
-	for _, s := range job.stages {
-		g.version += " " + s.ID
-	}
 	for _, dir := range job.packs {
 		pack, err := grade.LoadPack(dir, job.table)
 		if err != nil {
@@ -113,9 +110,33 @@ func newGrader(job gradeJob, except ...string) (*grader, error) {
 			g.hidden[s.ID] = pack.Files
 		}
 		g.stages = append(g.stages, pack.Stages...)
-		g.version += " " + pack.Version()
 	}
 	return g, nil
+}
+
+// keepResults makes the grader reuse the results of tests, which it keeps in dir. It returns a
+// version that changes with anything but a submission that can change a grade.
+func (g *grader) keepResults(ctx context.Context, dir string) (version string, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	tools := overlay.Files{"course": []byte(g.course.Version())}
+	if tools["grader"], err = os.ReadFile(self); err != nil {
+		return "", err
+	}
+	goEnv := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOOS", "GOARCH", "GOEXPERIMENT")
+	goEnv.Dir = g.job.course
+	if tools["go"], err = goEnv.Output(); err != nil {
+		return "", fmt.Errorf("run go env: %w: add go to your PATH (https://go.dev/doc/install)", err)
+	}
+	g.cache = grade.Cache{Dir: dir, Version: tools.Version()}
+
+	all := overlay.Files{"stages": fmt.Appendln(nil, g.cache.Version, g.stages)}
+	for _, pack := range g.hidden {
+		all = pack.Over(all)
+	}
+	return all.Version(), nil
 }
 
 func (g *grader) isHidden(stage string) bool { return g.hidden[stage] != nil }
@@ -135,7 +156,7 @@ func (g *grader) options(root string, stages []course.Stage) grade.Options {
 }
 
 // grade grades a temporary copy of the course with the student's code.
-func (g *grader) grade(ctx context.Context, s *grade.Submission, observe func(grade.Event)) (*grade.Report, error) {
+func (g *grader) grade(ctx context.Context, s *handin.Submission, observe func(grade.Event)) (*grade.Report, error) {
 	if g.job.limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, g.job.limit)
@@ -153,7 +174,8 @@ func (g *grader) grade(ctx context.Context, s *grade.Submission, observe func(gr
 	}
 
 	opts.Table, opts.Reference = g.job.table, g.course.Files()
-	opts.Observe = observe
+	opts.Observe, opts.Cache = observe, g.cache
+	opts.Cache.Version += s.Data().Version()
 	r, err := grade.Run(ctx, opts)
 	if err != nil {
 		return nil, err

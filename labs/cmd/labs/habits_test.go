@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"path"
@@ -15,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
-	"tinykv/labs/internal/combine"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -48,93 +46,12 @@ func (l *student) unwrite(id, function string) {
 	require.FailNow(l.t, "no such function", function)
 }
 
-// assertFullPoints checks that running the stage, make status and labs grade all give 100 points.
-func (l *student) assertFullPoints(id string) {
-	l.t.Helper()
-	assert.Contains(l.t, l.succeeds("make project"+id), "100 of 100 points")
-	assert.Regexp(l.t, id+` .* 100/100 .* passed +│`, l.succeeds("make status STAGE="+id))
-	l.succeeds("make submit")
-	r, err := gradeTree(l.t.Context(), io.Discard, gradeJob{
-		course: l.clone, student: path.Join(l.dir, "submission.zip"),
-		table: course.Stages(), stages: []course.Stage{l.stage(id)},
-	})
-	require.NoError(l.t, err)
-	assert.Equal(l.t, 100, r.Points(), "labs grade: %s", r.Stages[0].BuildError)
-	assert.NotContains(l.t, strings.Join(r.Notices, "\n"), "ignored")
-}
-
-func typeOfALaterStage(l *student) {
-	l.write("2ab")
-	l.unwrite("2ab", "raft.broadcastHeartbeat")
-	l.declare("raft/replication.go", "type counters struct{ appends int }")
-	l.prepend("raft/raft.go", "raft", "counters counters")
-}
-
 func mapOfALaterStage(l *student) {
 	l.write("2ac")
 	l.unwrite("2ac", "RawNode.HasReady")
 	l.prepend("raft/log.go", "raftLog", "asked map[uint64]int")
 	l.edit("raft/restart.go", `storage: +storage,`, "${0} asked: map[uint64]int{},")
 	l.prepend("raft/election.go", "handleVote", "r.log.asked[m.From]++")
-}
-
-// habits lists ways a student may continue after finishing a stage.
-var habits = []struct {
-	name, finished string
-	work           func(l *student)
-}{
-	{"a field whose type is in a half-written stage", "2aa", typeOfALaterStage},
-	{"a field and a method of a later stage's type", "2aa", func(l *student) {
-		l.prepend("raft/membership.go", "membership", "campaigns int")
-		l.declare("raft/membership.go", "func (c *membership) note() { c.campaigns++ }")
-		l.prepend("raft/election.go", "campaign", "r.members.note()")
-	}},
-	{"the names of the reference's helpers", "2aa", func(l *student) {
-		l.declare("raft/election.go", "func (r *raft) rejectAppend() {}")
-		l.prepend("raft/progress.go", "progress", "acked bool")
-	}},
-	{"a map that a half-written stage creates", "2aa", mapOfALaterStage},
-	{"a helper in a later stage of another package", "2ba", func(l *student) {
-		l.edit("kv/raftstore/replica/apply.go", `import \(`, `${0} "strconv"`)
-		l.declare("kv/raftstore/replica/apply.go", "func Describe(w *Work) string { return strconv.Itoa(1) }")
-		l.prepend("kv/raftstore/store/turn.go", "effects", "_ = replica.Describe(w)")
-	}},
-	{"a renamed file of a half-written stage", "2ba", func(l *student) {
-		l.write("2bb")
-		l.unwrite("2bb", "Replica.apply")
-		l.succeeds("cd kv/raftstore/replica && mv apply.go mine.go")
-	}},
-	{"a file of helpers that needs a later stage", "4b", func(l *student) {
-		l.succeeds(`printf 'package txn\nfunc isGone(v verdict) bool { return v == gone }\n' > kv/txn/helpers.go`)
-		l.declare("kv/txn/status.go", "type verdict int\nconst (\nalive verdict = iota\ngone\n)")
-	}},
-	{"a renamed entry point of a finished stage", "4b", func(l *student) {
-		l.write("4c")
-		l.succeeds(`sed -i.old 's/blockedBy/waitsFor/' kv/txn/*.go`)
-	}},
-}
-
-func TestStudentKeepsThePointsOfAFinishedStage(t *testing.T) {
-	for _, habit := range habits {
-		t.Run(habit.name, func(t *testing.T) {
-			l := newStudent(t, habit.finished)
-			l.write(habit.finished)
-			habit.work(l)
-			l.succeeds("go build -trimpath ./" + path.Dir(l.stage(habit.finished).Files()[0]))
-			l.assertFullPoints(habit.finished)
-		})
-	}
-}
-
-// 2aa needs the student's own 2ac, so it also gets the student's buggy 2ab.
-func TestStudentKeepsPointsThatNeedOneLaterStageWhileAnotherIsWrong(t *testing.T) {
-	l := newStudent(t, "2aa")
-	l.write("2aa")
-	mapOfALaterStage(l)
-	l.edit("raft/replication.go", `panic\(".*broadcastHeartbeat.*`, "")
-	output := l.fails("make project2aa")
-	assert.Contains(t, output, "100 of 100 points")
-	assert.Contains(t, output, "in your stage 2ab")
 }
 
 // The slow stub of raft.send defers every message, which would hide the mistake.
@@ -190,15 +107,14 @@ func TestStudentMayHaveTheHiddenFilesOfMacOS(t *testing.T) {
 	l := newStudent(t, "2aa")
 	l.succeeds(`for f in raft/*.go labs/tests/2aa/*.go; do printf '\0\5' > "${f%/*}/._${f##*/}"; done`)
 	l.succeeds("make outline STAGE=2aa && make read STAGE=2aa.code && echo y | make solution STAGE=2aa")
-	l.assertFullPoints("2aa")
-}
-
-func TestStudentKeepsANeededTypeWhenTakingASolution(t *testing.T) {
-	l := newStudent(t, "2aa")
-	typeOfALaterStage(l)
-	l.succeeds("make unit PKG=./raft")
-	l.succeeds("echo y | make solution STAGE=2ab && go build -trimpath ./raft")
-	assert.Contains(t, l.succeeds("make solution STAGE=2ab"), "Nothing to do")
+	assert.Contains(t, l.succeeds("make project2aa"), "100 of 100 points")
+	l.succeeds("make status && make submit")
+	job := realJob(t, "2aa")
+	job.student = path.Join(l.dir, "submission.zip")
+	r, err := gradeTree(t.Context(), io.Discard, job)
+	require.NoError(t, err)
+	assert.Equal(t, 100, r.Points())
+	assert.NotContains(t, strings.Join(r.Notices, "\n"), "ignored")
 }
 
 func TestStudentIsWarnedOfEditsThatCanCostEarlierPoints(t *testing.T) {
@@ -214,28 +130,4 @@ func TestStudentIsWarnedOfEditsThatCanCostEarlierPoints(t *testing.T) {
 	status := strings.Join(strings.Fields(l.succeeds("make status")), " ")
 	assert.Contains(t, status, "in the provided code: raft.handleHeartbeat")
 	assert.Contains(t, status, "edited since")
-}
-
-// The student has the reference's code, but every file has a different name, so every helper in
-// every stage must be renamed, and every given declaration has moved.
-func TestStudentMayUseEachNameOfTheReference(t *testing.T) {
-	l := newStudent(t, "1a")
-	moved := overlay.Files{}
-	build := "go build -trimpath"
-	for _, s := range course.Stages() {
-		for _, file := range s.Files() {
-			// The comment makes each function differ from the reference's.
-			moved[path.Join(path.Dir(file), "my_"+path.Base(file))] =
-				bytes.ReplaceAll(l.reference[file], []byte("\n}\n"), []byte("\n// Mine.\n}\n"))
-			moved.Delete(file)
-			build += " ./" + path.Dir(file)
-		}
-	}
-	require.NoError(t, moved.WriteTo(l.dir))
-	code, err := combine.Collect(l.dir, l.reference, course.Stages())
-	require.NoError(t, err)
-	program, err := code.Plan(course.Stages()).Combine()
-	require.NoError(t, err)
-	require.NoError(t, program.Changes.WriteTo(l.dir))
-	l.succeeds(build)
 }

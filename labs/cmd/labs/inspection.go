@@ -14,13 +14,6 @@ import (
 	"tinykv/labs/internal/workspace"
 )
 
-// inspect returns the notices for a student after a run of some stages. last holds the results of
-// the earlier runs.
-func inspect(here *workspace.Tree, code *combine.Code, last *report.Last, stages []course.Stage) []string {
-	return slices.Concat(unusedNotices(here, stages), redeclaredNotices(here, code),
-		staleNotices(here, last, stages[0], fingerprintsOf(here.Root, code)))
-}
-
 // tested returns the fingerprints of what a run has tested, by stage ID.
 func tested(root string, code *combine.Code, r *grade.Report) map[string]string {
 	tested := map[string]string{}
@@ -30,21 +23,16 @@ func tested(root string, code *combine.Code, r *grade.Report) map[string]string 
 	return tested
 }
 
-// unusedNotices warns a student about changes that a grader would leave out.
-func unusedNotices(here *workspace.Tree, tested []course.Stage) []string {
-	reference, err := here.Reference()
-	if err != nil {
-		return []string{err.Error()}
-	}
-	return grade.Unused(here.Root, reference, here.Stages(), tested)
-}
-
 // redeclaredNotices warns a student who has changed a name or signature in the provided code.
 func redeclaredNotices(here *workspace.Tree, code *combine.Code) []string {
-	redeclared, err := here.Redeclared(code)
+	if !here.Student {
+		return nil
+	}
+	handedOut, err := here.Starter()
 	if err != nil {
 		return []string{err.Error()}
 	}
+	redeclared := code.Redeclared(handedOut)
 	if len(redeclared) == 0 {
 		return nil
 	}

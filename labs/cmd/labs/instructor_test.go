@@ -1,4 +1,4 @@
-// Tests the files in labs/instructor, and a submission from the first release, on the real course.
+// Tests the files in labs/instructor, and submissions from earlier releases, on the real course.
 
 package main
 
@@ -18,7 +18,7 @@ import (
 
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
-	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -33,10 +33,14 @@ func realJob(t *testing.T, stages ...string) gradeJob {
 	return job
 }
 
-func TestSubmissionFromTheFirstReleaseKeepsItsPoints(t *testing.T) {
-	r, err := gradeTree(t.Context(), io.Discard, realJob(t, "2aa"))
-	require.NoError(t, err)
-	assert.Equal(t, 100, r.Points())
+// The submission from c0a22a3f solves 2aa, and has a helper of its own.
+func TestSubmissionsFromEarlierReleasesKeepTheirPoints(t *testing.T) {
+	job := realJob(t, "2aa")
+	for _, job.student = range []string{firstSubmission, "testdata/submission-c0a22a3f.zip"} {
+		r, err := gradeTree(t.Context(), io.Discard, job)
+		require.NoError(t, err)
+		assert.Equal(t, 100, r.Points(), job.student)
+	}
 }
 
 // The provided code in this stage's file has changed since the first release.
@@ -51,8 +55,8 @@ func TestSubmissionFromTheFirstReleaseGetsTodaysProvidedCode(t *testing.T) {
 
 	job.student = t.TempDir()
 	require.NoError(t, overlay.Files{
-		grade.ManifestFile: []byte(`{"from": "1a", "changed": ["` + file + `"]}`),
-		"changes/" + file:  append(handedOut, "\nvar _ = Prewritten{}.unseen\n"...),
+		handin.ManifestFile: []byte(`{"from": "1a", "changed": ["` + file + `"]}`),
+		"changes/" + file:   append(handedOut, "\nvar _ = Prewritten{}.unseen\n"...),
 	}.WriteTo(job.student))
 	r, err := gradeTree(t.Context(), io.Discard, job)
 	require.NoError(t, err)

@@ -78,7 +78,7 @@ func TestLadderRisesWithTheStudentsWork(t *testing.T) {
 		s, _ := course.ByID(step.stage)
 		solution, err := here.Solution(s)
 		require.NoError(t, err)
-		require.NoError(t, solution.Changes.WriteTo(dir))
+		require.NoError(t, solution.WriteTo(dir))
 		after := measureLadder(t)
 
 		yours := figure{step.ladder, step.rung, "ops/s yours"}

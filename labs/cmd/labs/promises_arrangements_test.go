@@ -5,13 +5,11 @@ package main
 
 import (
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/mod/modfile"
 
 	"tinykv/labs/course"
 )
@@ -20,11 +18,8 @@ import (
 type arrangement func(c *generatedCase, f course.Function, later course.Stage, file string)
 
 var arrangements = []arrangement{
-	(*generatedCase).reuseLocalName,
 	(*generatedCase).needBlankVariable,
 	(*generatedCase).needInitOfOwnPackage,
-	(*generatedCase).needDotImport,
-	(*generatedCase).takeNameOfImport,
 	(*generatedCase).breakHelper,
 	(*generatedCase).breakExercise,
 	(*generatedCase).panicAtStartup,
@@ -62,12 +57,6 @@ func (c *generatedCase) need(f course.Function, condition string) {
 	c.prepend(f, "if !"+condition+" { panic(`something was left out`) }")
 }
 
-func (c *generatedCase) reuseLocalName(f course.Function, _ course.Stage, file string) {
-	name := c.newName("local")
-	c.prepend(f, name+" := 0\n_ = "+name)
-	c.declare(file, "var %s = func() int { panic(`unfinished`) }()", name)
-}
-
 func (c *generatedCase) needBlankVariable(f course.Function, _ course.Stage, file string) {
 	name := c.newName("ready")
 	c.declare(file, "var %s bool\nvar _ = %[1]sNow()\nfunc %[1]sNow() bool { %[1]s = true; return true }", name)
@@ -81,28 +70,6 @@ func (c *generatedCase) needInitOfOwnPackage(f course.Function, _ course.Stage, 
 	c.save(flagPackage+"/flags.go", "package flags\n\nvar Ready bool\n")
 	c.declare(file, "func init() { flags.Ready = true }")
 	c.need(f, "flags.Ready")
-}
-
-func (c *generatedCase) needDotImport(f course.Function, _ course.Stage, file string) {
-	c.save("kv/dotted/dotted.go", "package dotted\n\nfunc DottedTruth() bool { return true }\n")
-	clause := "package " + path.Base(path.Dir(file)) + "\n"
-	imported := path.Join(modfile.ModulePath(c.reference["go.mod"]), "kv/dotted")
-	c.save(file, strings.Replace(c.read(file), clause, fmt.Sprintf("%simport . %q\n", clause, imported), 1))
-	name := c.newName("dotted")
-	c.declare(file, "func %s() bool { return DottedTruth() }", name)
-	c.need(f, name+"()")
-}
-
-// takeNameOfImport declares a name under which only the reference imports a package.
-func (c *generatedCase) takeNameOfImport(f course.Function, _ course.Stage, file string) {
-	dir := path.Dir(f.File)
-	for _, name := range slices.Sorted(maps.Keys(c.availableImports(dir))) {
-		mentions := func(source string) bool { return strings.Contains(c.read(source), name) }
-		if strings.Contains(string(c.reference[file]), name+".") && !slices.ContainsFunc(c.sources(dir), mentions) {
-			c.declare(file, "func %s() {}", name)
-			return
-		}
-	}
 }
 
 // breakHelper puts a helper that doesn't compile beside one that f needs.

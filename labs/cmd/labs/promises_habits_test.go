@@ -152,7 +152,7 @@ var drafts = []string{
 	"package %s\n\nfunc draft%d( {\n",
 	"package main // not %s\n\nfunc draft%d() {}\n",
 	"//go:build ignore\n\npackage %s\n\nfunc draft%d( {\n",
-	"package %s\n\nimport \"runtime/debug\"\n\nfunc draft%d() { debug.PrintStack() }\n",
+	"package %s\n\nimport \"plugin\"\n\nfunc draft%d() { plugin.Open(``) }\n",
 }
 
 // addDraft adds a helper file that no stage needs.

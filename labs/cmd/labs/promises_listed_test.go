@@ -18,6 +18,7 @@ import (
 
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
 )
@@ -49,7 +50,7 @@ func TestScratchCopyOfAHuntIsNotSubmitted(t *testing.T) {
 	c := tinyWorkspace(t, 1)
 	c.save(huntFile, "{}")
 	assert.ErrorContains(t, writeSubmission(io.Discard, c.open(c.dir)), "run make submit in your workspace")
-	assert.NoFileExists(t, filepath.Join(c.dir, grade.SubmissionFile))
+	assert.NoFileExists(t, filepath.Join(c.dir, handin.SubmissionFile))
 }
 
 func TestFailedSubmitWarnsAboutTheOldFile(t *testing.T) {
@@ -59,40 +60,12 @@ func TestFailedSubmitWarnsAboutTheOldFile(t *testing.T) {
 	assert.ErrorContains(t, writeSubmission(io.Discard, c.open(c.dir)), "Don't hand in the existing submission.zip")
 }
 
-// In each case, 2aa is finished, and the student's other code doesn't compile.
-func TestFinishedStageKeepsItsPointsBesideADraft(t *testing.T) {
-	const (
-		laterStage = "kv/calc/multiply.go"
-		functions  = "package calc\nfunc Multiply(a, b int) int { return times(a, b) }\n"
-		broken     = "func times(a, b int) int { unused := 1; return a * b }\n"
-		square     = "func Square(n int) int { return times(n, n) }\n"
-	)
-	for name, files := range map[string]map[string]string{
-		"a later stage in two files": {laterStage: functions + broken, "kv/calc/square.go": "package calc\n" + square},
-		"a program that sorts first": {"kv/calc/a.go": "package main\nfunc main() {}\n"},
-		"a helper that only the student's test calls": {
-			"kv/calc/add.go": "package calc\nfunc Add(a, b int) int { return plus(a, b) }\n" +
-				"func Negate(n int) int { return -n }\n",
-			laterStage:           functions + broken + square + "func plus(a, b int) int { return a + b }\n",
-			"kv/calc/my_test.go": "package calc\nvar _ = times\n",
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := tinyWorkspace(t, 1)
-			for file, text := range files {
-				c.save(file, text)
-			}
-			assert.Equal(t, c.promisedPoints(), c.project(), "make project")
-			assert.Equal(t, c.promisedPoints(), c.grade(c.submit()), "labs grade")
-		})
-	}
-}
-
 // In each case, Add needs a helper in the file of 2ab, which has more beside that helper.
 func TestFinishedStageKeepsItsPointsBesideLaterCode(t *testing.T) {
 	for name, later := range map[string]string{
 		"a package that doesn't exist": `import "example.com/tiny/kv/todo"; var list = todo.List`,
 		"a library that isn't there":   `import "example.org/heap"; var list = heap.New`,
+		"an import cycle":              `import "example.com/tiny/kv/shop"; var cost = shop.Cost`,
 		"an open comment":              "/* to do",
 		"a conflict":                   "<<<<<<< HEAD\nfunc a() {}\n=======\nfunc a() {}\n>>>>>>> theirs",
 		"the reference's names":        "var math, tally, max = 1, 2, 3",
@@ -151,49 +124,12 @@ func TestInterruptedSearchKeepsTheRecordedPoints(t *testing.T) {
 	assert.Equal(t, 100, c.status()["2ab"].Points)
 }
 
-// The reference's Square has a local variable with the same name as the student's helper.
-func TestEditToAHelperInAnotherStagesFileMarksTheStage(t *testing.T) {
-	c := tinyWorkspace(t, 1)
-	c.prepend(c.table[0].Functions[0], "size()")
-	stubs := c.read("kv/calc/multiply.go")
-	c.save("kv/calc/multiply.go", stubs+"func size() {}\n")
-	c.project()
-	c.save("kv/calc/multiply.go", stubs+"func size() { panic(0) }\n")
-	assert.Equal(t, report.EditedSince, c.status()["2aa"].Note)
-}
-
-// The reference's Square also has a local variable named size. Only the student has one named mine.
-func TestLaterHelperNamedLikeALocalVariableMarksNoStage(t *testing.T) {
-	c := tinyWorkspace(t, 1)
-	c.prepend(c.table[0].Functions[0], "size, mine := 0, 0\n_, _ = size, mine")
-	c.project()
-	c.save("kv/calc/multiply.go", c.read("kv/calc/multiply.go")+"func size() {}\nfunc mine() {}\n")
-	assert.NotEqual(t, report.EditedSince, c.status()["2aa"].Note)
-}
-
-func TestLaterVariableNamedLikeALocalVariableCostsNoPoints(t *testing.T) {
-	c := tinyWorkspace(t, 1)
-	c.prepend(c.table[0].Functions[0], "mine := 0\n_ = mine")
-	c.save("kv/calc/multiply.go", c.read("kv/calc/multiply.go")+"var mine = func() int { panic(0) }()\n")
-	assert.Equal(t, 100, c.project()["2aa"], "make project")
-	assert.Equal(t, 100, c.grade(c.submit())["2aa"], "labs grade")
-}
-
 func TestRunWithTheRaceDetectorIsNotRecorded(t *testing.T) {
 	c := tinyWorkspace(t, 1)
 	c.save("kv/calc/add.go", "package calc\nfunc Add(") // the build ends before it needs a C compiler
 	_, err := runStages(t.Context(), io.Discard, c.open(c.dir), runFlags{race: true}, grade.Options{Stages: c.stages})
 	require.NoError(t, err)
 	assert.NoFileExists(t, filepath.Join(c.dir, report.LastFile))
-}
-
-func TestSolutionLeavesNoStubsInARenamedFile(t *testing.T) {
-	c := tinyWorkspace(t, 0)
-	for _, s := range c.table {
-		file := filepath.Join(c.dir, s.Files()[0])
-		require.NoError(t, os.Rename(file, filepath.Join(filepath.Dir(file), "my"+s.ID+".go")))
-		c.takeSolutions(s)
-	}
 }
 
 func TestOverlayLeavesOutLaterCodeThatIsBrokenOrPanics(t *testing.T) {
@@ -229,20 +165,6 @@ func TestOverlayUndoesAnEditThatNeedsTheStudentsOwnExercise(t *testing.T) {
 	assert.Contains(t, c.testWithOverlay(), "without your edits", "after make project")
 }
 
-func TestImportCycleInLaterCodeCostsNoPoints(t *testing.T) {
-	c := tinyWorkspace(t, 1)
-	c.save("kv/calc/multiply.go", "package calc\nimport \"example.com/tiny/kv/shop\"\nvar cost = shop.Cost\n")
-	assert.Equal(t, 100, c.project()["2aa"])
-}
-
-func TestEditToAProvidedFunctionInALaterFileMarksTheStage(t *testing.T) {
-	c := tinyWorkspace(t, 1)
-	c.project()
-	const file = "kv/calc/multiply.go"
-	c.save(file, strings.Replace(c.read(file), "Trace() {}", "Trace() { print() }", 1))
-	assert.Equal(t, report.EditedSince, c.status()["2aa"].Note)
-}
-
 func TestSubmitCountsOnlyTheStagesOfTheClass(t *testing.T) {
 	c := tinyWorkspace(t, 1)
 	c.save(".labs/workspace.json", `{"format": 2, "from": "2aa", "stages": "2"}`)
@@ -250,4 +172,19 @@ func TestSubmitCountsOnlyTheStagesOfTheClass(t *testing.T) {
 	var output strings.Builder
 	require.NoError(t, writeSubmission(&output, c.open(c.dir)))
 	assert.Contains(t, output.String(), "100 of 200 points in stages 2.")
+}
+
+func TestOnlyARunOfSelectedTestsUsesChangesThatDoNotCount(t *testing.T) {
+	c := tinyWorkspace(t, 1)
+	c.save("go.mod", c.read("go.mod")+"// Mine.\n")
+	c.save("labs/mine/mine.go", "package mine\n")
+	c.save("kv/calc/add.go", strings.Replace(c.read("kv/calc/add.go"), "package calc\n",
+		"package calc\nimport _ \"example.com/tiny/labs/mine\"\n", 1))
+	for run, passes := range map[string]bool{"": false, "TestFirst": true} {
+		var out strings.Builder
+		r, err := runStages(t.Context(), &out, c.open(c.dir), runFlags{run: run}, grade.Options{Stages: c.stages})
+		require.NoError(t, err)
+		assert.Equal(t, passes, r.Passed(), out.String())
+		assert.Equal(t, !passes, strings.Contains(out.String(), "labs/mine/mine.go"), out.String())
+	}
 }

@@ -32,7 +32,9 @@ import (
 	"golang.org/x/tools/txtar"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/class"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
@@ -294,7 +296,7 @@ func (c *generatedCase) gradeClass() map[string]int {
 	job := gradeJob{course: c.clone, student: c.t.TempDir(), table: c.table, stages: c.graded()}
 	require.NoError(c.t, os.Symlink(c.enclosing, filepath.Join(job.student, "alice")))
 	out := c.t.TempDir()
-	require.NoError(c.t, gradeClass(c.t.Context(), io.Discard, job, out))
+	require.NoError(c.t, gradeClass(c.t.Context(), io.Discard, job, class.Options{Out: out}))
 	rows := gradeRows(c.t, out)
 	points := map[string]int{}
 	for _, s := range job.stages {
@@ -307,9 +309,9 @@ func (c *generatedCase) gradeClass() map[string]int {
 
 // submit runs make submit, and returns the zip file or a directory into which a site unpacked it.
 func (c *generatedCase) submit() string {
-	_, err := grade.Submit(c.open(c.dir))
+	_, _, err := handin.Submit(c.open(c.dir))
 	require.NoError(c.t, err)
-	packed := filepath.Join(c.dir, grade.SubmissionFile)
+	packed := filepath.Join(c.dir, handin.SubmissionFile)
 	if c.oneIn(2) {
 		return packed
 	}

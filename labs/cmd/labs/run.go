@@ -3,11 +3,13 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,6 +21,8 @@ import (
 	"tinykv/internal/screen"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
+	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
@@ -125,7 +129,8 @@ func (f *runFlags) writeReports(r *grade.Report) error {
 		if format.file == "" {
 			continue
 		}
-		if err := writeReport(format.file, r, format.write); err != nil {
+		var text bytes.Buffer
+		if err := cmp.Or(format.write(&text, r), os.WriteFile(format.file, text.Bytes(), 0o644)); err != nil {
 			return fmt.Errorf("write the report: %w", err)
 		}
 	}
@@ -142,12 +147,27 @@ func (f *runFlags) notGraded(err error) error {
 	return fmt.Errorf("not graded: %w", err)
 }
 
-func writeReport(file string, r *grade.Report, write func(io.Writer, *grade.Report) error) error {
-	out, err := os.Create(file)
-	if err != nil {
-		return err
+// inTree returns a cobra RunE function that calls run with the tree containing the working
+// directory.
+func inTree(run func(*cobra.Command, []string, *workspace.Tree) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		here, err := workspace.Find(".")
+		if err != nil {
+			return err
+		}
+		return run(cmd, args, here)
 	}
-	return cmp.Or(write(out, r), out.Close())
+}
+
+// forStages is like inTree, for a command whose arguments select stages.
+func forStages(run func(*cobra.Command, *workspace.Tree, []course.Stage) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		here, stages, err := treeAndStages(args)
+		if err != nil {
+			return err
+		}
+		return run(cmd, here, stages)
+	}
 }
 
 // treeAndStages returns the tree containing the working directory, along with the stages selected
@@ -191,6 +211,16 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	if here.Student {
 		opts.Code = code
 	}
+	// A whole run tests what a grader would. A run of selected tests must be fast, and is for
+	// debugging, so it sees every edit.
+	var unused []string
+	if here.Student && only == nil {
+		var undo overlay.Files
+		if undo, unused, err = handin.AsGraded(here, opts.Stages); err != nil {
+			return nil, f.notGraded(err)
+		}
+		opts.Overlay = func(string) overlay.Files { return undo }
+	}
 	earlier := course.Before(here.Stages(), opts.Stages[0].ID)
 	opts.Debugging = only != nil && !last.PointsElsewhere(earlier, opts.Stages)
 
@@ -213,7 +243,8 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		return nil, f.notGraded(err)
 	}
 	if here.Student && only == nil { // these notices take as long as a build
-		r.Notices = append(r.Notices, inspect(here, code, last, opts.Stages)...)
+		stale := staleNotices(here, last, opts.Stages[0], fingerprintsOf(root, code))
+		r.Notices = slices.Concat(r.Notices, unused, redeclaredNotices(here, code), stale)
 	}
 	for s, t := range r.Each {
 		if opts.Debugging && t.Unexplained {
@@ -245,12 +276,8 @@ func withReference(here *workspace.Tree, opts grade.Options) (_ grade.Options, e
 
 // saveOutput saves a failing test's output and returns the file name, or "" on error.
 func saveOutput(root, stage, test, output string) string {
-	name := filepath.Join(filepath.FromSlash(outputDir), stage, test+".txt")
-	path := filepath.Join(root, name)
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return ""
-	}
-	if err := os.WriteFile(path, []byte(output+"\n"), 0o644); err != nil {
+	name := path.Join(outputDir, stage, test+".txt")
+	if err := (overlay.Files{name: []byte(output + "\n")}).WriteTo(root); err != nil {
 		return ""
 	}
 	return name

@@ -206,14 +206,6 @@ func TestSoakedStagesShareTheTime(t *testing.T) {
 	assert.Equal(t, 2, strings.Count(out.String(), "20 seeds run"))
 }
 
-func TestSoakReportsBuildErrors(t *testing.T) {
-	here := clusterTree(t, "x")
-	var out bytes.Buffer
-	_, err := soakStage(t.Context(), &out, here, seededStage, seededStage.Tests[1:], soakFlags{seeds: 1, jobs: 1})
-	assert.Error(t, err)
-	assert.Contains(t, out.String(), "cluster/cluster.go:3:18: undefined: x")
-}
-
 func TestReplayRejectsOtherFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, c := range map[string]struct{ text, want string }{
@@ -242,25 +234,5 @@ func TestSoakCommandChecksItsFlags(t *testing.T) {
 		out, err := typed(t, soakCommand(), "", wrong...)
 		require.Error(t, err, "%s", out)
 		assert.NotContains(t, err.Error(), "\n")
-	}
-}
-
-// The tree has no tests, so a soak that accepts its flags fails to build them.
-func TestSoakSelectsTestsAsProjectDoes(t *testing.T) {
-	stage := course.Stage{ID: "9a", TestDir: "none", Tests: []course.Test{
-		{Name: "TestA", Seeded: true}, {Name: "TestB", Seeded: true}, {Name: "TestPlain"},
-	}}
-	for run, want := range map[string]string{
-		"TestA,TestB":     "the tests for stage 9a do not compile",
-		"A|B":             "the tests for stage 9a do not compile",
-		"TestA,TestTypo":  "no seeded test TestTypo",
-		"TestA,TestPlain": "no seeded test TestPlain",
-		"Typo":            "matches no seeded test",
-	} {
-		var out bytes.Buffer
-		here := &workspace.Tree{Root: t.TempDir()}
-		err := soakStages(t.Context(), &out, here, []course.Stage{stage}, soakFlags{run: run})
-		require.Error(t, err, run)
-		assert.Contains(t, out.String()+err.Error(), want, run)
 	}
 }

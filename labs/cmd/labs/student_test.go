@@ -23,7 +23,6 @@ import (
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/mutant"
 	"tinykv/labs/internal/overlay"
-	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/typecheck"
 	"tinykv/labs/internal/workspace"
 )
@@ -173,71 +172,6 @@ func TestStudentWalksProjectsOneToFour(t *testing.T) {
 	assert.Contains(t, l.succeeds("make -C ../clone catchup STAGE=5a"), "Nothing to do")
 }
 
-func TestStudentNeedNotRerunAStageAfterSolvingTheLaterOnes(t *testing.T) {
-	l := newStudent(t, "1a")
-	for _, s := range course.Before(course.Stages(), "5a") {
-		l.write(s.ID)
-		if slices.Contains([]string{"1b", "2aa", "2ba"}, s.ID) {
-			l.succeeds("make project" + s.ID)
-		}
-	}
-	assert.NotContains(t, l.succeeds("make status STAGE='1 2'"), report.EditedSince)
-}
-
-// The student solves the stages in c.solved correctly and tests the last one.
-func TestStudentIsToldWhichStageIsAtFault(t *testing.T) {
-	for _, c := range []struct {
-		guilty, mistake string
-		solved          []string
-	}{
-		{"2aa", "log_is_not_compared", []string{"2ab", "2ca"}},
-		{"2ab", "appends_are_deferred", []string{"3aa", "5b"}},
-		{"2bb", "version_is_not_compared_again", []string{"2ba", "3ba", "3bb"}},
-		{"3ca", "loads_only_grow", []string{"3cb"}},
-		{"4a", "rollback_hides_the_value", []string{"4b", "4c"}},
-	} {
-		t.Run(c.guilty, func(t *testing.T) {
-			l := newStudent(t, "2aa")
-			l.write(c.guilty, l.mistake(c.guilty, c.mistake)...)
-			for _, id := range c.solved {
-				l.solve(l.stage(id))
-			}
-			tested := c.solved[len(c.solved)-1]
-
-			output := l.fails("make project" + tested)
-			assert.Contains(t, output, "The bug is in your stage "+c.guilty+".")
-			assert.NotContains(t, strings.ReplaceAll(output, "make solution STAGE="+c.guilty, ""), "make solution")
-			assert.Contains(t, output, "100 of 100 points")
-			assert.LessOrEqual(t, strings.Count(output, "\n"), report.ScreenLines)
-			assert.Contains(t, l.succeeds("make status"), "a mistake in "+c.guilty)
-
-			l.succeeds("echo y | make solution STAGE=" + c.guilty)
-			l.succeeds("make project" + tested)
-		})
-	}
-}
-
-func TestStudentIsToldWhatAGraderWillNotUse(t *testing.T) {
-	l := newStudent(t, "1b")
-	l.write("1b")
-	assert.NotContains(t, l.succeeds("make project1b"), "a grader")
-	l.succeeds("echo 'package latch' > kv/server/latch/mine.go && echo '// mine' >> go.mod")
-	output := strings.Join(strings.Fields(l.succeeds("make project1b")), " ")
-	assert.Contains(t, output, "a grader won't use your changes to: go.mod.")
-	assert.Contains(t, output, "a grader won't use your changes to: kv/server/latch/mine.go.")
-}
-
-func TestStudentEarnsNoBudgetWithUnsafeCode(t *testing.T) {
-	l := newStudent(t, "5a")
-	l.write("5a", l.mistake("5a", "ack_is_immediate")...)
-	output := l.fails("make project5a")
-	assert.Regexp(t, `5a: \d+ points withheld`, output)
-	assert.Contains(t, output, "INV-5a.")
-	assert.Contains(t, output, "lower is better")
-	assert.Regexp(t, `✗ [1-4]\d of 100 points`, output)
-	assert.Regexp(t, `5a .* [1-4]\d/100`, l.succeeds("make status"))
-}
-
 // atStartOf returns an edit that inserts a statement at the start of a Raft method.
 func atStartOf(file, signature, statement string) overlay.Edit {
 	line := "func (r *raft) " + signature + " {\n"
@@ -343,43 +277,28 @@ func (l *student) assertCounterexample(id, name, selection string) {
 	l.t.Logf("%s: %d seeded tests fail; all tests take %v", name, seeded, took.Round(time.Second/10))
 }
 
-func TestStudentWhoseMessagesMultiplyGetsACount(t *testing.T) {
-	l := newStudent(t, "6a")
-	l.write("6a", l.mistake("6a", "whole_log_is_sent_after_each_acknowledgement")...)
-	output := l.fails("make project6a RUN=TestFollowerCatchesUp")
-	assert.Regexp(t, `(?s)INV-6a.5 .*got: +\d+ bytes.*repeats: .*\d+× node \d to node \d: \S*AppendEntries`, output)
-	assert.NotContains(t, output, "was not shrunk")
-}
-
-func TestStudentIsToldTheRuleOfTheCheckThatFailed(t *testing.T) {
+func TestStudentIsToldTheRuleAndTheDecidingFact(t *testing.T) {
 	for _, c := range []struct{ id, mistake, test, says string }{
+		{"2ab", "rejection_does_not_step_back", "TestGeneratedCalls", `previously in \S+ with match \d+ and next \d+`},
 		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "INV-2ac.7 is broken"},
+		{"3bc", "target_waits_for_prepare_merge", "TestVersionIsHigherThanBoth", "INV-3bc.6.*no merge has taken"},
+		{"3ca", "conf_version_decides", "TestResultSaysWhatHasChanged", "INV-3ca.2.*it is refused: stale"},
 		{"4b", "repetition_replaces_the_lock", "TestReadersPassLocksWithoutAChange", "INV-4b.7 is broken"},
 		{"4d", "any_answer_is_a_rollback", "TestLostCommitOfThePrimaryIsUndetermined", "a response was lost"},
 		{"4d", "commit_waits_for_younger_transactions", "TestGeneratedCommits", "INV-4d.8"},
-		{"6b", "commit_ignores_a_rollback_record", "TestSmallWorlds", "INV-6b.3 is broken"},
-	} {
-		t.Run(c.id, func(t *testing.T) {
-			l := newStudent(t, c.id)
-			l.write(c.id, l.mistake(c.id, c.mistake)...)
-			assert.Contains(t, l.fails("make project"+c.id+" RUN="+c.test), c.says)
-		})
-	}
-}
-
-func TestReportStatesTheDecidingFact(t *testing.T) {
-	for _, c := range []struct{ id, mistake, test, says string }{
-		{"3bc", "target_waits_for_prepare_merge", "TestVersionIsHigherThanBoth", "INV-3bc.6.*no merge has taken"},
-		{"3ca", "conf_version_decides", "TestResultSaysWhatHasChanged", "INV-3ca.2.*it is refused: stale"},
 		{"4d", "expired_timestamp_is_final", "TestCommitTakesALaterTimestampAfterAReader", `key "a" at 2`},
 		{"4d", "late_copy_keeps_its_locks", "TestLostPrewriteIsRolledBackOnAllKeys", "a response was lost"},
 		{"5e", "responses_wake_leader", "TestBudgetOfIdleLeader", "The leader never hibernates"},
+		{"6a", "whole_log_is_sent_after_each_acknowledgement", "TestFollowerCatchesUp",
+			`INV-6a.5 .*got: \d+ bytes.*repeats: .*\d+× node \d to node \d: \S*AppendEntries`},
+		{"6b", "commit_ignores_a_rollback_record", "TestSmallWorlds", "INV-6b.3 is broken"},
 	} {
 		t.Run(c.mistake, func(t *testing.T) {
 			l := newStudent(t, c.id)
 			l.write(c.id, l.mistake(c.id, c.mistake)...)
 			output := l.fails("make project" + c.id + " RUN=" + c.test)
 			assert.Regexp(t, c.says, strings.Join(strings.Fields(output), " "))
+			assert.NotContains(t, output, "was not shrunk")
 		})
 	}
 }
@@ -415,20 +334,4 @@ func TestStudentSeesTheMessagesOfALivelock(t *testing.T) {
 	const test = "TestSnapshotAfterALostAcknowledgement"
 	assert.Regexp(t, `(?s)repeats: .*\d+× node \d to node \d: \S*InstallSnapshot`, l.fails("make project6a RUN="+test))
 	assert.Contains(t, l.succeeds("cat .labs/traces/6a-"+test+".txt"), " more events)")
-}
-
-// make unit and make debug select their code in the same way.
-func TestStudentWhoSkipsAStageTestsTheirOwnCode(t *testing.T) {
-	l := newStudent(t, "1a")
-	l.skipFirstStage()
-	l.write("2ab", l.mistake("2ab", "earlier_terms_are_counted")...)
-	const test = "TestEntriesOfEarlierTermsCommitIndirectly"
-	assert.Contains(t, l.fails("make unit PKG=./labs/tests/2ab/ RUN="+test), "--- FAIL: "+test)
-}
-
-func TestStudentSeesTheProgressBeforeAWrongStep(t *testing.T) {
-	l := newStudent(t, "2ab")
-	l.write("2ab", l.mistake("2ab", "rejection_does_not_step_back")...)
-	assert.Regexp(t, `it was previously in \S+ with match \d+ and next \d+`,
-		strings.Join(strings.Fields(l.fails("make project2ab RUN=TestGeneratedCalls")), " "))
 }

@@ -23,28 +23,14 @@ import (
 	"tinykv/labs/course"
 	"tinykv/labs/internal/given"
 	"tinykv/labs/internal/markdown"
-	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/translation"
-	"tinykv/labs/internal/workspace"
 )
 
 // window runs commands in a workspace, each on a new terminal.
-type window struct {
-	clone     *workspace.Tree
-	reference overlay.Files
-	dir       string
-}
+type window struct{ *student }
 
 func TestTerminal(t *testing.T) {
-	prerequisite.Long(t, "make proof STAGE=tools")
-	clone, err := workspace.Find(".")
-	require.NoError(t, err)
-	w := window{clone: clone, dir: filepath.Join(t.TempDir(), "my-tinykv")}
-	w.reference, err = clone.Reference()
-	require.NoError(t, err)
-	files, err := workspace.Files(w.reference, course.Stages(), workspace.Setup{From: "1a"})
-	require.NoError(t, err)
-	require.NoError(t, files.WriteTo(w.dir))
+	w := window{studentWithFiles(t)}
 	require.Contains(t, w.run(t, "make labs && echo built"), "built")
 
 	t.Run("handouts fit, with their diagrams unchanged", w.testHandouts)
@@ -219,7 +205,8 @@ func (w window) testLess(t *testing.T) {
 }
 
 func (w window) testFailure(t *testing.T) {
-	l := student{t: t, clone: w.clone.Root, dir: w.dir, reference: w.reference}
+	l := *w.student
+	l.t = t
 	l.write("2ab", l.mistake("2ab", "previous_term_is_not_checked")...)
 	for command, want := range map[string]string{
 		"make project2ab": `(?s)INV-2ab.*expected:.*got:.*again:.*of 100 points`,

@@ -197,7 +197,7 @@ func exportHasNoHiddenFiles(t *testing.T, r *reader) {
 	for name := range r.pages {
 		assert.NotRegexp(t, hidden, name)
 	}
-	r.visit("/doc/testing/ci.html", desktopWidth, windowHeight)
+	r.visit("/doc/testing/which-test.html", desktopWidth, windowHeight)
 	r.Follow("main a[href*='ci/run']")
 	assert.Contains(t, r.text("h1"), ".ci/")
 }

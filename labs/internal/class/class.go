@@ -4,17 +4,20 @@ package class
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"maps"
 	"os"
+	"path"
 	"path/filepath"
-	"time"
+	"slices"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
 	"tinykv/labs/internal/jsonfile"
 	"tinykv/labs/internal/report"
 )
@@ -22,6 +25,9 @@ import (
 // The files in the output directory, and in a student's folder there.
 const (
 	TableFile    = "grades.csv"
+	sheetFile    = "gradebook.csv"
+	uploadFile   = "feedback.zip"
+	CacheDir     = ".cache" // for a grade.Cache
 	reportFile   = "report.json"
 	feedbackFile = "feedback.txt"
 	resultFile   = ".result.json" // written last, so it proves that the others are complete
@@ -29,17 +35,18 @@ const (
 
 // Options describe a class and how to grade it.
 type Options struct {
-	Submissions string // a folder or a zip file
-	Out         string // the output directory
-	Course      *grade.Course
-	Stages      []course.Stage // the table's columns, including those of hidden packs
-	Version     string         // changes with anything but a submission that can change a result
-	TimeLimit   time.Duration  // for each student; a result that it cut short is reused only if it stays the same
+	Submissions   string // a folder or a zip file
+	Out           string // the output directory
+	Course        *handin.Course
+	Stages        []course.Stage // the table's columns, including those of hidden packs
+	Version       string         // changes with anything but a submission that can change a result
+	Layout        Layout
+	Sheet, Column string // a site's CSV file to fill in, if there is one, and its column for the points
 
 	// Prepare is called once, before the first student is graded. An error ends the run.
 	Prepare func(context.Context) error
 	// Grade grades one submission. It calls doing to say what it is busy with.
-	Grade func(ctx context.Context, s *grade.Submission, doing func(string)) (*grade.Report, error)
+	Grade func(ctx context.Context, s *handin.Submission, doing func(string)) (*grade.Report, error)
 
 	Progress io.Writer
 	Live     bool // Progress may rewrite its last line
@@ -47,11 +54,11 @@ type Options struct {
 
 // result is what the table and the summary need to know about a student.
 type result struct {
-	Version   string         `json:"version"`              // of the options and the submission
-	CutAfter  time.Duration  `json:"cut_after,omitempty"`  // the time limit, if it cut the run short
-	NotGraded string         `json:"not_graded,omitempty"` // why there are no points
-	Points    map[string]int `json:"points"`               // by stage
-	Failed    []string       `json:"failed"`               // "STAGE TEST" for the tests that cost points
+	Version   string         `json:"version"` // of the options and the submission
+	CutShort  bool           `json:"-"`       // by the time limit
+	NotGraded string         `json:"-"`       // why there are no points
+	Points    map[string]int `json:"points"`  // by stage
+	Failed    []string       `json:"failed"`  // "STAGE TEST" for the tests that cost points
 	Notices   []string       `json:"notices"`
 }
 
@@ -59,24 +66,30 @@ type result struct {
 type class struct {
 	Options
 	roster
-	download download
+	download fs.FS
+	sheet    *sheet               // nil without Options.Sheet
 	results  map[*student]*result // nil for a student who is still waiting
 }
 
-// Run grades a class and prints a summary. It reports whether every student has a grade. If ctx is
-// cancelled, Run returns its error, and the results so far are saved.
+// Run grades a class and prints a summary. It reports whether every student has a final grade. If
+// ctx is cancelled, Run returns its error, and the results so far are saved.
 func Run(ctx context.Context, opts Options) (complete bool, err error) {
 	c := &class{Options: opts, results: map[*student]*result{}}
-	if c.download, err = openDownload(opts.Submissions); err != nil {
-		return false, fmt.Errorf("read the submissions: %w", err)
+	file, err := os.Open(opts.Submissions)
+	if err == nil {
+		defer file.Close()
+		err = c.readDownload(file)
 	}
-	defer c.download.Close()
-	absolute, err := filepath.Abs(opts.Submissions) // the folder's name may be part of its layout
 	if err != nil {
-		return false, err
-	}
-	if c.roster, err = readRoster(c.download, absolute); err != nil {
 		return false, fmt.Errorf("read the submissions: %w", err)
+	}
+	if opts.Sheet != "" {
+		if c.sheet, err = readSheet(opts.Sheet, opts.Column, c.students); err != nil {
+			return false, fmt.Errorf("read the sheet %s: %w", opts.Sheet, err)
+		}
+	}
+	if err := remove(filepath.Join(c.Out, sheetFile), filepath.Join(c.Out, uploadFile)); err != nil {
+		return false, err
 	}
 
 	waiting, err := c.reuseResults(ctx)
@@ -103,7 +116,39 @@ func Run(ctx context.Context, opts Options) (complete bool, err error) {
 			return false, err
 		}
 	}
+	if err := c.writeUpload(); err != nil {
+		return false, err
+	}
 	return c.printSummary(), nil
+}
+
+// maxEntries limits the files in a packed download, whose list stays in memory.
+const maxEntries = 500_000
+
+// readDownload finds the students in a folder or a zip file.
+func (c *class) readDownload(file *os.File) error {
+	name, err := filepath.Abs(file.Name()) // the folder's name may be part of its layout
+	if err != nil {
+		return err
+	}
+	c.download = handin.Folder(name)
+	if info, err := file.Stat(); err != nil || !info.IsDir() {
+		if c.download, err = handin.OpenZip(file, maxEntries); err != nil {
+			return fmt.Errorf("%s can't be read as a zip file (%w): unpack it, and name the folder", name, err)
+		}
+	}
+	c.roster, err = readRoster(c.download, name, c.Layout)
+	return err
+}
+
+// remove removes those of the files that exist.
+func remove(files ...string) error {
+	for _, file := range files {
+		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 // reuseResults loads the results that are still current, and returns the other students.
@@ -117,7 +162,7 @@ func (c *class) reuseResults(ctx context.Context) (waiting []*student, err error
 		if found, err := jsonfile.Read(c.path(s, resultFile), saved); found && err == nil {
 			submission, err := c.read(s)
 			isCurrent := err == nil && saved.Version == c.Version+" "+submission.Version()
-			if isCurrent && cmp.Or(saved.CutAfter, c.TimeLimit) == c.TimeLimit && c.hasReports(s) {
+			if isCurrent && c.hasReports(s) {
 				c.results[s] = saved
 				continue
 			}
@@ -136,28 +181,21 @@ func (c *class) hasReports(s *student) bool {
 }
 
 // read reads a student's submission.
-func (c *class) read(s *student) (*grade.Submission, error) {
+func (c *class) read(s *student) (*handin.Submission, error) {
 	if len(s.entries) == 0 {
 		return nil, errors.New("the download lists this student, but doesn't have their files")
 	}
-	scratch, err := os.MkdirTemp("", "labs-class-")
-	if err != nil {
-		return nil, err
+	var paths []string
+	for _, entry := range s.entries {
+		paths = append(paths, path.Join(c.top, entry))
 	}
-	defer os.RemoveAll(scratch)
-	paths, err := c.download.extract(c.top, s.entries, scratch)
-	if err != nil {
-		return nil, err
-	}
-	return c.Course.Read(paths...)
+	return c.Course.Read(c.download, paths...)
 }
 
 // grade grades a student and saves the result. It returns an error only if the run must end.
 func (c *class) grade(ctx context.Context, s *student, doing func(string)) error {
-	for _, file := range []string{resultFile, reportFile, feedbackFile} {
-		if err := os.Remove(c.path(s, file)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
+	if err := remove(c.path(s, resultFile), c.path(s, reportFile), c.path(s, feedbackFile)); err != nil {
+		return err
 	}
 	var r *grade.Report
 	submission, err := c.read(s)
@@ -182,7 +220,7 @@ func (c *class) grade(ctx context.Context, s *student, doing func(string)) error
 		return err
 	}
 	c.results[s] = c.summarize(r)
-	if r.NotGraded != "" {
+	if !c.results[s].isFinal() {
 		return nil
 	}
 	c.results[s].Version = c.Version + " " + submission.Version()
@@ -190,10 +228,11 @@ func (c *class) grade(ctx context.Context, s *student, doing func(string)) error
 }
 
 func (c *class) summarize(r *grade.Report) *result {
-	summary := &result{NotGraded: r.NotGraded, Points: map[string]int{}, Notices: r.Notices}
-	if r.Interrupted {
-		summary.CutAfter = c.TimeLimit
+	summary := &result{NotGraded: r.NotGraded, Points: map[string]int{}, CutShort: r.Interrupted}
+	for _, s := range r.Stages {
+		summary.Notices = append(summary.Notices, c.excuses(s)...)
 	}
+	summary.Notices = append(summary.Notices, r.Notices...)
 	for s, t := range r.Each {
 		summary.Points[s.Stage.ID] += t.Points
 		// A stub or a compile error makes all tests fail, and says nothing about any of them.
@@ -205,6 +244,26 @@ func (c *class) summarize(r *grade.Report) *result {
 	return summary
 }
 
+// excuses returns a note for each earlier stage that makes tests fail which earn their points.
+func (c *class) excuses(s grade.StageResult) (notes []string) {
+	tests, points := map[string]int{}, map[string]int{} // by the stage at fault
+	for _, t := range s.Tests {
+		if t.Blame.Stage != "" && t.Points > 0 {
+			tests[t.Blame.Stage]++
+			points[t.Blame.Stage] += t.Points
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(tests)) {
+		note := fmt.Sprintf("%s fails %d of its tests because of a mistake in %s, and keeps their %d points",
+			s.Stage.ID, tests[id], id, points[id])
+		if !slices.ContainsFunc(c.Stages, func(graded course.Stage) bool { return graded.ID == id }) {
+			note += fmt.Sprintf(": %s is not graded, so the mistake costs nothing", id)
+		}
+		notes = append(notes, note)
+	}
+	return notes
+}
+
 func (r *result) total() (points int) {
 	for _, p := range r.Points {
 		points += p
@@ -212,5 +271,5 @@ func (r *result) total() (points int) {
 	return points
 }
 
-// isGraded reports whether a result has points. r may be nil.
-func (r *result) isGraded() bool { return r != nil && r.NotGraded == "" }
+// isFinal reports whether a result has points that another run wouldn't raise. r may be nil.
+func (r *result) isFinal() bool { return r != nil && r.NotGraded == "" && !r.CutShort }

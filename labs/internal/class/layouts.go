@@ -5,7 +5,8 @@
 //	Gradescope        assignment_77_export/submission_5678/     submission_metadata.yml has the names
 //	GitHub Classroom  tinykv-submissions/tinykv-janedoe/        assignment, account
 //
-// Any other entry is named after its student.
+// Any other entry is named after its student. Two entries share a row only if a site's id says
+// that they are one student's.
 
 package class
 
@@ -13,6 +14,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"path"
 	"regexp"
@@ -24,14 +26,28 @@ import (
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/text/unicode/norm"
 
-	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
+	"tinykv/labs/internal/overlay"
+)
+
+// Layout says how to read the names in a download. The zero value recognizes it from the names.
+type Layout string
+
+// The layouts that look alike. Those of Moodle and Gradescope can't be mistaken.
+const (
+	Plain        Layout = "plain"         // each entry is a student
+	Canvas       Layout = "canvas"        // the first number in a name is the user's id
+	CanvasGroups Layout = "canvas-groups" // the first number may end a group's name, as in team_1
+	moodle       Layout = "moodle"
 )
 
 // student is a row in the table.
 type student struct {
 	name    string // unique in the class
+	site    Layout // where id comes from, if that is Canvas or Moodle
 	id      string // the site's, if it has one
 	isLate  bool   // according to the site
+	upload  string // the name under which the site accepts feedback, if it does
 	entries []string
 	dir     string // the folder for the student's results
 }
@@ -44,19 +60,20 @@ type roster struct {
 }
 
 var (
-	// canvasFile captures the name, the mark for a late submission and the user's id. A submission
-	// that isn't a file is a page instead.
-	canvasFile = regexp.MustCompile(
-		`^(?:([^A-Z]*?)_)??(LATE_)?(\d+|anon_[[:alnum:]]{5})_(?:\d+_.*[^/]|text\.html|link\.html)$`)
+	// canvasFile captures the name, the mark for a late submission, the user's id and the rest. An
+	// anonymous student has no name. A submission that isn't a file is a page instead.
+	canvasFile = regexp.MustCompile(`^(?:([^A-Z]+?)_)??(LATE_)?(\d+|anon_[[:alnum:]]{5})` + canvasRest)
+	// canvasGroupFile is canvasFile for a name that ends with a number.
+	canvasGroupFile = regexp.MustCompile(`^([^A-Z]+?_\d+)_(LATE_)?(\d+)` + canvasRest)
 	// moodleEntry captures the name and the participant's id.
 	moodleEntry = regexp.MustCompile(`^(.+)_(\d+)_assignsubmission_`)
-	// copyNumber matches what a browser adds to the name of a second download.
-	copyNumber = regexp.MustCompile(` ?\(\d+\)$`)
 	// extension matches the end of a file's name, but not the end of "jane.doe".
 	extension = regexp.MustCompile(`(\.tar)?\.[[:alnum:]]{1,6}$`)
 )
 
 const (
+	canvasRest = `_(\d+_.*[^/]|text\.html|link\.html)$`
+
 	gradescopeFile     = "submission_metadata.yml"
 	maxGradescopeBytes = 256 << 20 // the file also has the autograder's output for every attempt
 )
@@ -65,42 +82,45 @@ const (
 var listExtensions = []string{".csv", ".xlsx", ".md", ".txt", ".json", ".yml", ".sh"}
 
 // readRoster finds the students in a download. name is the download's own name.
-func readRoster(d download, name string) (roster, error) {
-	var r roster
-	entries, err := d.list("")
-	for err == nil {
-		if isSubmission(entries) {
-			return r, fmt.Errorf("%s is one student's submission: grade it with labs grade", name)
-		}
-		entries = slices.DeleteFunc(entries, isClutter)
-		if len(entries) != 1 || !strings.HasSuffix(entries[0], "/") {
-			break
-		}
-		var inner []string
-		if inner, err = d.list(r.top + entries[0]); err != nil || !isClass(entries[0], inner) {
-			break
-		}
-		r.top += entries[0]
-		entries = inner
-	}
+func readRoster(download fs.FS, name string, layout Layout) (r roster, err error) {
+	r.top = "."
+	entries, err := list(download, r.top)
 	if err != nil {
 		return r, err
 	}
+	if isSubmission(entries) {
+		return r, fmt.Errorf("%s is one student's submission: grade it with labs grade", name)
+	}
+	for len(entries) == 1 && strings.HasSuffix(entries[0], "/") {
+		inner, err := list(download, path.Join(r.top, entries[0]))
+		if err != nil || !isClass(entries[0], inner) { // grading reports the error
+			break
+		}
+		r.top, entries = path.Join(r.top, entries[0]), inner
+	}
 
-	owners, err := gradescopeOwners(d, r.top, entries)
+	owners, err := gradescopeOwners(download, r.top, entries)
+	if err == nil && layout == "" {
+		layout, err = recognize(entries)
+	}
 	if err != nil {
 		return r, err
 	}
 	assignment := ""
-	if slug, ok := strings.CutSuffix(strings.TrimSuffix(path.Base(cmp.Or(r.top, name)), ".zip"), "-submissions"); ok {
+	folder := strings.TrimSuffix(path.Base(path.Join(name, r.top)), ".zip")
+	if slug, ok := strings.CutSuffix(folder, "-submissions"); ok {
 		assignment = slug + "-"
 	}
-	isCanvas := isFromCanvas(entries)
 	for _, entry := range entries {
-		if owner, ok := ownerOf(entry, assignment, isCanvas); owners[entry] == nil && ok {
+		owner, isFromSite := siteOwner(entry, layout)
+		switch {
+		case owners[entry] != nil || entry == gradescopeFile:
+		case isFromSite:
 			owners[entry] = []student{owner}
-		} else if owners[entry] == nil && entry != gradescopeFile {
+		case isNoSubmission(entry, entries):
 			r.skipped = append(r.skipped, displayed(entry))
+		default:
+			owners[entry] = []student{{name: cmp.Or(strings.TrimPrefix(stem(entry), assignment), entry)}}
 		}
 	}
 	if r.students = group(owners, entries); len(r.students) == 0 {
@@ -109,70 +129,153 @@ func readRoster(d download, name string) (roster, error) {
 	return r, nil
 }
 
+// list returns the names in a folder, except those that an operating system or a tool has made. A
+// folder's name ends with a slash.
+func list(download fs.FS, dir string) (names []string, err error) {
+	entries, err := fs.ReadDir(download, dir)
+	for _, e := range entries {
+		name := e.Name()
+		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, overlay.DownloadMark) ||
+			slices.Contains([]string{"__MACOSX", "Thumbs.db", "desktop.ini"}, name) {
+			continue
+		}
+		if info, err := fs.Stat(download, path.Join(dir, name)); err == nil && info.IsDir() { // it may be a link
+			name += "/"
+		}
+		names = append(names, name)
+	}
+	return names, err
+}
+
 // isSubmission reports whether a folder with these entries is a workspace or an unpacked
 // submission.
 func isSubmission(entries []string) bool {
-	return slices.Contains(entries, "go.mod") || slices.Contains(entries, grade.ManifestFile)
+	return slices.Contains(entries, "go.mod") || slices.Contains(entries, handin.ManifestFile)
 }
 
 // isClass reports whether the only folder in a download holds the class, and not its only student.
 func isClass(folder string, entries []string) bool {
-	if isSubmission(entries) || slices.Contains(entries, grade.SubmissionFile) || moodleEntry.MatchString(folder) {
+	if isSubmission(entries) || slices.Contains(entries, handin.SubmissionFile) || moodleEntry.MatchString(folder) {
 		return false
 	}
 	submissions := 0
-	for _, entry := range slices.DeleteFunc(slices.Clone(entries), isClutter) {
-		if entry == gradescopeFile || moodleEntry.MatchString(entry) || canvasFile.MatchString(entry) {
+	for _, entry := range entries {
+		if entry == gradescopeFile || moodleEntry.MatchString(entry) || isCanvasFile(entry) {
 			return true
 		}
-		if strings.HasSuffix(entry, "/") || strings.EqualFold(path.Ext(entry), ".zip") {
+		if strings.HasSuffix(entry, "/") || isZip(entry) {
 			submissions++
 		}
 	}
 	return submissions > 1 || strings.HasSuffix(folder, "submissions/")
 }
 
-// isFromCanvas reports whether the entries that look like Canvas's really are. Names such as
-// lab_1_20270001_alice.zip look the same, but would all belong to one user.
-func isFromCanvas(entries []string) bool {
-	const mostZips = 3 // of one student who is alone in a class
-	users := map[string]bool{}
-	zips := 0
-	for _, entry := range entries {
-		if m := canvasFile.FindStringSubmatch(entry); m != nil {
-			users[m[3]] = true
-			if strings.EqualFold(path.Ext(entry), ".zip") {
-				zips++
-			}
-		}
-	}
-	return len(users) > 1 || zips < mostZips
+func isZip(entry string) bool { return strings.EqualFold(path.Ext(entry), ".zip") }
+
+func isCanvasFile(entry string) bool {
+	owner, _ := siteOwner(entry, Canvas)
+	return owner.site == Canvas
 }
 
-// ownerOf returns the student that an entry is named after. assignment is a prefix to remove.
-func ownerOf(entry, assignment string, isCanvas bool) (owner student, ok bool) {
+// recognize says whether the entries that look like Canvas's are. A name such as
+// lab_1_20270001_alice.zip looks the same. It is an error if the names allow two readings.
+func recognize(entries []string) (Layout, error) {
+	entries = slices.DeleteFunc(slices.Clone(entries), func(entry string) bool { return !isCanvasFile(entry) })
+	ambiguous := func(format string, args ...any) (Layout, error) {
+		return "", fmt.Errorf("the names can be read in two ways: "+format, args...)
+	}
+
+	// Either a group's name ends with a number, or a student's file begins with one. Groups are
+	// evident if they differ only in that number, and their files have the usual name.
+	layout := Canvas
+	for _, entry := range entries {
+		asUser, _ := siteOwner(entry, Canvas)
+		asGroup, _ := siteOwner(entry, CanvasGroups)
+		if asUser.id == asGroup.id {
+			continue
+		}
+		layout = CanvasGroups
+		isSibling := func(other string) bool {
+			m := canvasGroupFile.FindStringSubmatch(other)
+			return m != nil && m[1] != asGroup.name && strings.HasPrefix(m[1], asUser.name+"_") &&
+				strings.Contains(m[4], "_submission")
+		}
+		if len(asUser.id) > maxGroupDigits || !slices.ContainsFunc(entries, isSibling) {
+			return ambiguous("in %s, the user's id is %s (--layout %s) or %s (--layout %s), unless the "+
+				"file is not from Canvas (--layout %s)",
+				displayed(entry), asUser.id, Canvas, asGroup.id, CanvasGroups, Plain)
+		}
+	}
+
+	names, archives := map[string]string{}, map[string][]string{} // by id
+	for _, entry := range entries {
+		owner, _ := siteOwner(entry, layout)
+		if name, isKnown := names[owner.id]; isKnown && name != owner.name {
+			return Plain, nil
+		}
+		names[owner.id] = owner.name
+		if handin.IsArchive(entry) {
+			archives[owner.id] = append(archives[owner.id], displayed(entry))
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(archives)) {
+		switch files := archives[id]; {
+		case len(files) > 1 && len(names) == 1: // a class has more than one student
+			return Plain, nil
+		case len(files) > 1:
+			return ambiguous("%s and %s are from one user of Canvas (--layout %s), or from two students "+
+				"(--layout %s)", files[0], files[1], layout, Plain)
+		}
+	}
+	return layout, nil
+}
+
+// maxGroupDigits bounds the number in a group's name. A longer number may be a user's id.
+const maxGroupDigits = 2
+
+// siteOwner returns the student whom Moodle or Canvas has named an entry after. Both sites take the
+// first number between underscores in the name of an upload for the id.
+func siteOwner(entry string, layout Layout) (owner student, ok bool) {
 	if m := moodleEntry.FindStringSubmatch(entry); m != nil {
-		return student{name: m[1], id: m[2]}, true
+		upload := strings.ReplaceAll(m[1], "_", " ") + "_" + m[2] + "_assignsubmission_file_" + feedbackFile
+		return student{name: m[1], site: moodle, id: m[2], upload: upload}, true
 	}
-	if m := canvasFile.FindStringSubmatch(entry); m != nil && isCanvas {
-		return student{name: cmp.Or(m[1], m[3]), id: m[3], isLate: m[2] != ""}, true
+	m := canvasFile.FindStringSubmatch(entry)
+	if asGroup := canvasGroupFile.FindStringSubmatch(entry); m != nil && layout == CanvasGroups &&
+		asGroup != nil && asGroup[1] == m[1]+"_"+m[3] {
+		m = asGroup
 	}
-	name, isFolder := strings.CutSuffix(entry, "/")
-	if !isFolder {
-		name = extension.ReplaceAllString(name, "")
+	if m == nil || layout == Plain || m[1] == "" && !strings.HasPrefix(m[3], "anon_") {
+		return student{}, false
 	}
-	name = copyNumber.ReplaceAllString(strings.TrimPrefix(name, assignment), "")
-	return student{name: cmp.Or(name, entry)}, !slices.Contains(listExtensions, strings.ToLower(path.Ext(entry)))
+	upload := strings.ReplaceAll(m[1], "_", "-") + entry[len(m[1]):]
+	return student{name: cmp.Or(m[1], m[3]), site: Canvas, id: m[3], isLate: m[2] != "", upload: upload}, true
+}
+
+// stem returns an entry's name without its extension.
+func stem(entry string) string {
+	if name, isFolder := strings.CutSuffix(entry, "/"); isFolder {
+		return name
+	}
+	return extension.ReplaceAllString(entry, "")
+}
+
+// isNoSubmission reports whether a file is the instructor's, or is a report beside a submission.
+func isNoSubmission(entry string, entries []string) bool {
+	mayHoldCode := func(name string) bool { return strings.HasSuffix(name, "/") || handin.IsArchive(name) }
+	isCodeBeside := func(other string) bool { return mayHoldCode(other) && stem(other) == stem(entry) }
+	return slices.Contains(listExtensions, strings.ToLower(path.Ext(entry))) ||
+		!mayHoldCode(entry) && slices.ContainsFunc(entries, isCodeBeside)
 }
 
 // gradescopeOwners returns the submitters of each folder in an export from Gradescope. For any
 // other download, the result is empty.
-func gradescopeOwners(d download, top string, entries []string) (map[string][]student, error) {
+func gradescopeOwners(download fs.FS, top string, entries []string) (map[string][]student, error) {
 	owners := map[string][]student{}
 	if !slices.Contains(entries, gradescopeFile) {
 		return owners, nil
 	}
-	file, err := d.open(top + gradescopeFile)
+	file, err := download.Open(path.Join(top, gradescopeFile))
 	if err != nil {
 		return nil, err
 	}
@@ -212,29 +315,32 @@ func group(owners map[string][]student, entries []string) (students []*student) 
 	namesakes := map[string]int{}
 	for _, entry := range slices.Sorted(maps.Keys(owners)) {
 		for _, owner := range owners[entry] {
-			identity := [2]string{displayed(owner.name), displayed(owner.id)}
+			identity := [2]string{displayed(owner.name), cmp.Or(owner.id, entry)}
 			if byIdentity[identity] == nil {
-				byIdentity[identity] = &student{name: identity[0], id: identity[1]}
+				byIdentity[identity] = &student{name: identity[0], site: owner.site, id: displayed(owner.id)}
 				students = append(students, byIdentity[identity])
 				namesakes[identity[0]]++
 			}
 			s := byIdentity[identity]
 			s.isLate = s.isLate || owner.isLate
+			if s.upload == "" || isZip(entry) {
+				s.upload = owner.upload
+			}
 			if slices.Contains(entries, entry) {
 				s.entries = append(s.entries, entry)
 			}
 		}
 	}
-	for _, s := range students {
-		if namesakes[s.name] > 1 && s.id != "" {
-			s.name += " (" + s.id + ")"
+	for identity, s := range byIdentity {
+		if namesakes[s.name] > 1 {
+			s.name += " (" + displayed(identity[1]) + ")"
 		}
 	}
 	slices.SortStableFunc(students, func(a, b *student) int {
 		return cmp.Compare(strings.ToLower(a.name), strings.ToLower(b.name))
 	})
 
-	isTaken := map[string]bool{TableFile: true} // in lowercase, as some file systems compare names
+	isTaken := map[string]bool{TableFile: true, sheetFile: true, uploadFile: true} // in lowercase
 	for _, s := range students {
 		s.dir = folderName(s.name)
 		for n := 2; isTaken[strings.ToLower(s.dir)]; n++ {

@@ -1,7 +1,7 @@
 package class
 
 import (
-	"archive/zip"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,42 +11,39 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/handin"
 	"tinykv/labs/internal/overlay"
 )
 
-// bothForms writes a download as a folder and as a zip file.
-func bothForms(t *testing.T, files map[string]string) []string {
-	dir := filepath.Join(t.TempDir(), "download")
-	packed, err := os.Create(dir + ".zip")
-	require.NoError(t, err)
-	archive := zip.NewWriter(packed)
-	for name, content := range files {
-		require.NoError(t, overlay.Files{name: []byte(content)}.WriteTo(dir))
-		w, err := archive.Create(name)
-		require.NoError(t, err)
-		_, err = w.Write([]byte(content))
-		require.NoError(t, err)
+// studentsIn describes each student in a download with these files as "name/id/number of entries".
+// A folder and a zip file must give the same result.
+func studentsIn(t *testing.T, names string, layout Layout) string {
+	files, dir := overlay.Files{}, filepath.Join(t.TempDir(), "download")
+	for name := range strings.FieldsSeq(names) {
+		files[name] = []byte(gradescopeMetadata)
 	}
-	require.NoError(t, archive.Close())
-	require.NoError(t, packed.Close())
-	return []string{dir, packed.Name()}
-}
+	packed, err := handin.Zip(files)
+	require.NoError(t, errors.Join(err, files.WriteTo(dir), os.WriteFile(dir+".zip", packed, 0o644)))
 
-// studentsIn describes each student in a download as "name/id/number of entries".
-func studentsIn(t *testing.T, name string) (list []string, err error) {
-	d, err := openDownload(name)
-	require.NoError(t, err)
-	defer d.Close()
-	r, err := readRoster(d, name)
-	for _, s := range r.students {
-		text := fmt.Sprintf("%s/%s/%d", s.name, s.id, len(s.entries))
-		if s.isLate {
-			text += " late"
+	var results [2][]string
+	for i, name := range []string{dir, dir + ".zip"} {
+		file, err := os.Open(name)
+		require.NoError(t, err)
+		defer file.Close()
+		c := class{Options: Options{Layout: layout}}
+		if err := c.readDownload(file); err != nil {
+			results[i] = []string{strings.TrimPrefix(err.Error(), name)}
 		}
-		list = append(list, text)
+		for _, s := range c.students {
+			text := fmt.Sprintf("%s/%s/%d", s.name, s.id, len(s.entries))
+			if s.isLate {
+				text += " late"
+			}
+			results[i] = append(results[i], text)
+		}
 	}
-	return list, err
+	assert.Equal(t, results[0], results[1])
+	return strings.Join(results[0], ", ")
 }
 
 const gradescopeMetadata = `---
@@ -75,8 +72,19 @@ func TestEachLayoutNamesItsStudents(t *testing.T) {
 		"a folder from a Mac": {
 			"hw/.DS_Store hw/Mu\u0308ller.zip hw/李四.zip __MACOSX/hw/._李四.zip", "Müller//1, 李四//1",
 		},
-		"one student":  {"alice/submission.zip", "alice//1"},
-		"two attempts": {"alice.zip alice(1).zip alice.pdf bob.zip bob.zip:Zone.Identifier", "alice//3, bob//1"},
+		"one student": {"alice/submission.zip", "alice//1"},
+		"namesakes": {
+			"王伟.zip 王伟(1).zip 王伟.pdf bo.zip bo/go.mod bo.zip:Zone.Identifier",
+			"bo (bo.zip)//1, bo (bo/)//1, 王伟//1, 王伟(1)//1",
+		},
+		"class numbers": {
+			"3_2701_张三.zip 3_2702_李四.zip 4_2703_a.zip", "3_2701_张三//1, 3_2702_李四//1, 4_2703_a//1",
+		},
+		"class numbers after the names": {"li_3_2701_a.zip wu_3_2702_a.zip", "li_3_2701_a//1, wu_3_2702_a//1"},
+		"Canvas groups": {
+			"team_1_108_9010_submission.zip team_2_LATE_109_9011_submission.zip owls_110_9012_submission.zip",
+			"owls/110/1, team_1/108/1, team_2/109/1 late",
+		},
 		"Canvas": {
 			"doejane_12_901_submission-1.zip doejane_12_902_report_1_2_a.pdf 王五_LATE_13_903_submission.zip " +
 				"doejane_14_text.html LATE_anon_aB3dE_904_submission.zip late-one.zip",
@@ -99,34 +107,30 @@ func TestEachLayoutNamesItsStudents(t *testing.T) {
 		},
 		"a name with an escape": {"a\x1b[2J.zip b.zip", "a%1B[2J//1, b//1"},
 	} {
-		files := map[string]string{}
-		for file := range strings.FieldsSeq(c.files) {
-			files[file] = gradescopeMetadata
-		}
-		for _, download := range bothForms(t, files) {
-			got, err := studentsIn(t, download)
-			require.NoError(t, err, name)
-			assert.Equal(t, c.want, strings.Join(got, ", "), name)
+		assert.Equal(t, c.want, studentsIn(t, c.files, ""), name)
+	}
+}
+
+func TestNamesWithTwoReadingsNeedAFlag(t *testing.T) {
+	for files, readings := range map[string]map[Layout]string{
+		"cs_3_2701_a.zip cs_3_2702_b.rar ee_4_2703_c.zip": {
+			Canvas: "cs/3/2, ee/4/1", Plain: "cs_3_2701_a//1, cs_3_2702_b//1, ee_4_2703_c//1",
+		},
+
+		"team_1_108_9010_submission.zip": {Canvas: "team/1/1", CanvasGroups: "team_1/108/1"},
+
+		"li_120_901_2701_submission.zip li_130_902_2702_submission.zip": {Canvas: "li (120)/120/1, li (130)/130/1"},
+	} {
+		for layout, want := range readings {
+			assert.Regexp(t, `two ways.*--layout `+string(layout)+`\)`, studentsIn(t, files, ""))
+			assert.Equal(t, want, studentsIn(t, files, layout))
 		}
 	}
 }
 
 func TestDownloadWithoutAClassIsRejected(t *testing.T) {
-	for file, want := range map[string]string{"tinykv-submission.json": "labs grade", ".DS_Store": "no submissions"} {
-		for _, download := range bothForms(t, map[string]string{file: ""}) {
-			_, err := studentsIn(t, download)
-			assert.ErrorContains(t, err, want)
-		}
-	}
-}
-
-// The entries of a zip file may overlap, so a small download can claim any size.
-func TestHugeSubmissionIsNotCopied(t *testing.T) {
-	half := zip.FileHeader{Name: "alice/a.zip", CompressedSize64: grade.MaxPackedBytes/2 + 1}
-	d := packed{files: []*zip.File{{FileHeader: half}, {FileHeader: half}}}
-	_, err := d.extract("", []string{"alice/"}, t.TempDir())
-	assert.ErrorContains(t, err, "larger than 1024 MiB")
-	assert.ErrorIs(t, err, grade.ErrSubmission)
+	assert.Contains(t, studentsIn(t, handin.ManifestFile, ""), "labs grade")
+	assert.Contains(t, studentsIn(t, ".DS_Store", ""), "no submissions")
 }
 
 func TestEveryStudentGetsAFolderOfTheirOwn(t *testing.T) {

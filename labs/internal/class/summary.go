@@ -11,32 +11,21 @@ import (
 	"strings"
 
 	"tinykv/internal/screen"
+	"tinykv/labs/internal/report"
 )
 
 // Sizes that keep the summary within 24 rows.
 const (
 	bands       = 5 // of points, besides full points
 	barColumns  = 40
-	shownTests  = 5
+	shownTests  = 4
 	shownNames  = 3
 	nameColumns = 28
 )
 
 // printLine prints a line, cut to the width of the terminal.
 func (c *class) printLine(format string, args ...any) {
-	fmt.Fprintln(c.Progress, cut(fmt.Sprintf(format, args...), screen.Columns(c.Progress)))
-}
-
-// cut shortens text to a width in columns.
-func cut(text string, columns int) string {
-	if screen.Width(text) <= columns {
-		return text
-	}
-	runes := []rune(text)
-	for runes = runes[:min(len(runes), columns)]; len(runes) > 0 && screen.Width(string(runes)) >= columns; {
-		runes = runes[:len(runes)-1]
-	}
-	return string(runes) + "…"
+	fmt.Fprintln(c.Progress, report.Cut(fmt.Sprintf(format, args...), screen.Columns(c.Progress)))
 }
 
 func (c *class) printPlan(waiting int) {
@@ -54,23 +43,23 @@ func (c *class) clearLine() {
 }
 
 func label(position string, s *student) string {
-	return fmt.Sprintf("%7s  %s  ", position, screen.Pad(cut(s.name, nameColumns), nameColumns))
+	return fmt.Sprintf("%7s  %s  ", position, screen.Pad(report.Cut(s.name, nameColumns), nameColumns))
 }
 
 func (c *class) printDoing(position string, s *student, what string) {
 	if c.Live {
 		c.clearLine()
-		fmt.Fprint(screen.Unwrap(c.Progress), cut(label(position, s)+what, screen.Columns(c.Progress)-1))
+		fmt.Fprint(screen.Unwrap(c.Progress), report.Cut(label(position, s)+what, screen.Columns(c.Progress)-1))
 	}
 }
 
 func (c *class) printResult(position string, s *student) {
 	c.clearLine()
 	switch r := c.results[s]; {
-	case !r.isGraded():
+	case r.NotGraded != "":
 		c.printLine("%snot graded:", label(position, s))
 		c.printReason(r.NotGraded)
-	case r.CutAfter != 0:
+	case r.CutShort:
 		c.printLine("%s%d of %d, cut short by the time limit", label(position, s), r.total(), c.maxPoints())
 	default:
 		c.printLine("%s%d of %d", label(position, s), r.total(), c.maxPoints())
@@ -100,20 +89,23 @@ func (c *class) maxPoints() (points int) {
 	return points
 }
 
-// printSummary reports whether every student has a grade.
+// printSummary reports whether every student has a final grade.
 func (c *class) printSummary() (complete bool) {
 	var totals []int
-	var ungraded []string
+	var ungraded, cutShort []string
 	failures := map[string]int{}
 	for _, s := range c.students {
 		r := c.results[s]
-		if !r.isGraded() {
-			ungraded = append(ungraded, cut(s.name, nameColumns/2))
-			continue
-		}
-		totals = append(totals, r.total())
-		for _, test := range r.Failed {
-			failures[test]++
+		switch {
+		case r.CutShort:
+			cutShort = append(cutShort, s.name)
+		case r.NotGraded != "":
+			ungraded = append(ungraded, s.name)
+		default:
+			totals = append(totals, r.total())
+			for _, test := range r.Failed {
+				failures[test]++
+			}
 		}
 	}
 	if len(totals) > 0 {
@@ -131,16 +123,36 @@ func (c *class) printSummary() (complete bool) {
 	}
 
 	fmt.Fprintln(c.Progress)
-	if len(ungraded) > 0 {
-		names := strings.Join(ungraded[:min(len(ungraded), shownNames)], ", ")
-		if len(ungraded) > shownNames {
-			names += fmt.Sprintf(" and %d more", len(ungraded)-shownNames)
+	c.printNames("Not graded", ungraded)
+	c.printNames("Cut short by the time limit", cutShort)
+	complete = len(totals) == len(c.students)
+	if c.sheet != nil {
+		c.printNames("No submission", c.sheet.absent)
+		c.printNames("Not in the sheet", c.sheet.unlisted)
+		complete = complete && len(c.sheet.unlisted) == 0
+		scale := ""
+		if outOf := c.sheet.outOf; outOf > 0 && outOf != float64(c.maxPoints()) {
+			scale = fmt.Sprintf(", scaled to %g points", outOf)
 		}
-		c.printLine("Not graded: %s.", names)
+		fmt.Fprintln(c.Progress, "To import:       ", filepath.Join(c.Out, sheetFile)+scale)
 	}
 	fmt.Fprintln(c.Progress, "Grades and notes:", filepath.Join(c.Out, TableFile))
-	fmt.Fprintln(c.Progress, "To send back:    ", filepath.Join(c.Out, "STUDENT", feedbackFile))
-	return len(ungraded) == 0
+	fmt.Fprintln(c.Progress, "To send back:    ", filepath.Join(c.Out, uploadFile))
+	return complete
+}
+
+// printNames prints the first few names, if there are any.
+func (c *class) printNames(label string, names []string) {
+	var shown []string
+	for _, name := range names[:min(len(names), shownNames)] {
+		shown = append(shown, report.Cut(name, nameColumns/2))
+	}
+	if len(names) > shownNames {
+		shown = append(shown, "…")
+	}
+	if len(names) > 0 {
+		c.printLine("%s (%d): %s", label, len(names), strings.Join(shown, ", "))
+	}
 }
 
 // printDistribution prints a histogram of the students' points.

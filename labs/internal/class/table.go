@@ -5,7 +5,6 @@ package class
 import (
 	"bytes"
 	"encoding/csv"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,7 +17,7 @@ import (
 	"tinykv/labs/internal/report"
 )
 
-// writeTable replaces the table with one that has the current results.
+// writeTable writes the current results to the table, and to the site's sheet if there is one.
 func (c *class) writeTable() error {
 	header := []string{"student", "points"}
 	for _, s := range c.Stages {
@@ -28,14 +27,34 @@ func (c *class) writeTable() error {
 	for _, s := range c.students {
 		rows = append(rows, c.row(s))
 	}
+	if c.sheet != nil {
+		for _, name := range c.sheet.absent {
+			noPoints := make([]string, 1+len(c.Stages))
+			rows = append(rows, slices.Concat([]string{asText(name)}, noPoints, []string{"no submission", "", ""}))
+		}
+		if err := c.writeCSV(sheetFile, c.sheet.filled(c.results, c.maxPoints()), c.sheet.separator); err != nil {
+			return err
+		}
+	}
+	return c.writeCSV(TableFile, rows, ',')
+}
 
+func (c *class) writeCSV(name string, rows [][]string, separator rune) error {
 	text := bytes.NewBufferString("\ufeff") // without a byte order mark, Excel assumes a legacy encoding
 	w := csv.NewWriter(text)
-	w.UseCRLF = true
-	file := filepath.Join(c.Out, TableFile)
-	err := errors.Join(w.WriteAll(rows), os.MkdirAll(c.Out, 0o755))
+	w.Comma, w.UseCRLF = separator, true
+	if err := w.WriteAll(rows); err != nil {
+		return err
+	}
+	return c.write(name, text.Bytes())
+}
+
+// write replaces a file in the output directory.
+func (c *class) write(name string, content []byte) error {
+	file := filepath.Join(c.Out, name)
+	err := os.MkdirAll(c.Out, 0o755)
 	if err == nil {
-		err = atomicfile.WriteFile(file, text.Bytes(), 0o644)
+		err = atomicfile.WriteFile(file, content, 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", file, err)
@@ -56,7 +75,7 @@ func (c *class) row(s *student) []string {
 		status, notes = "not graded", []string{r.NotGraded}
 	default:
 		notes = r.Notices
-		if r.CutAfter != 0 {
+		if r.CutShort {
 			status = "cut short"
 		}
 		points[0] = strconv.Itoa(r.total())
@@ -66,6 +85,9 @@ func (c *class) row(s *student) []string {
 	}
 	if s.isLate {
 		notes = slices.Concat([]string{"late"}, notes)
+	}
+	if c.sheet != nil && slices.Contains(c.sheet.unlisted, s.name) {
+		notes = slices.Concat([]string{"not in the sheet"}, notes)
 	}
 	if s.dir != s.name {
 		notes = slices.Concat(notes, []string{"the results are in the folder " + s.dir})

@@ -83,7 +83,7 @@ func TestEachTestCompilesAlone(t *testing.T) {
 				continue
 			}
 			p := programs[s.ID]
-			pruned, err := p.prunedFor(s.TestDir, []course.Test{test}, stageDirs(course.Stages()))
+			pruned, err := p.prunedFor(s.TestDir, []course.Test{test}, StageDirs(course.Stages()))
 			require.NoError(t, err)
 			importer := prunedImporter{p.module, pruned, compiled, map[string]*types.Package{}}
 			tests, err := importer.Import(path.Join(p.module, s.TestDir))

@@ -14,6 +14,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path"
@@ -29,7 +30,9 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/combine"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/sandbox"
 )
 
 const (
@@ -48,12 +51,33 @@ type binary struct {
 	sum   [sha256.Size]byte // the file's hash right after the build
 	tests map[string]bool   // the test functions in the sources
 	place place
+
+	mu      sync.Mutex                                         // guards path, sum and compile until the binary exists
+	compile func(context.Context) (messages string, err error) // nil once it exists
 }
 
-// unchanged reports whether the file is still the one that was built.
+// create compiles the binary, unless it exists. It returns the compiler's messages.
+func (b *binary) create(ctx context.Context) (messages string, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.compile != nil {
+		if messages, err = b.compile(ctx); messages == "" && err == nil {
+			b.compile = nil
+		}
+	}
+	return messages, err
+}
+
+// unchanged reports whether the file, if there is one, is still the one that was built.
 func (b *binary) unchanged() bool {
-	sum, err := sumFile(b.path)
-	return err == nil && sum == b.sum
+	b.mu.Lock()
+	path, built := b.path, b.sum
+	b.mu.Unlock()
+	if path == "" {
+		return true
+	}
+	sum, err := sumFile(path)
+	return err == nil && sum == built
 }
 
 // build is one attempt to compile a stage's tests.
@@ -61,8 +85,11 @@ type build struct {
 	program  *combine.Program // nil unless the reference completes the tree
 	changes  overlay.Files    // overlaid on the tree
 	dirs     []string         // the module's packages in the program; nil if they can't be read
-	binary   *binary          // nil unless the tests have been compiled
+	binary   *binary          // nil unless the tests compile
 	buildErr string           // the compiler's messages
+
+	cacheFile string       // "" without a cache
+	known     knownResults // from the cache
 
 	mu    sync.Mutex // guards the fields below, because tests run concurrently
 	began bool       // a test has begun
@@ -99,36 +126,38 @@ func (r *runner) compileTests(ctx context.Context, run *stageRun, program *combi
 	if err := code.checkCode(slices.Concat(course.Stages(), opts.Table, opts.Stages, []course.Stage{s})); err != nil {
 		return rejected(err)
 	}
-	if opts.Race {
-		if problem := missingC(ctx, opts); problem != "" {
-			return nil, fmt.Errorf("the race detector needs %s", problem)
-		}
-	}
 
 	generated := guardFiles(code, s.TestDir, sources.pkg).Over(repeats)
 	// A test that takes no seed may lose the package that defines the flags.
 	takesArgs := !slices.ContainsFunc(run.table.tests, func(t course.Test) bool { return !t.Seeded })
 	if opts.Only != nil && (len(opts.Args) == 0 || takesArgs) {
-		pruned, err := code.prunedFor(s.TestDir, run.table.tests, stageDirs(course.Stages()))
+		pruned, err := code.prunedFor(s.TestDir, run.table.tests, StageDirs(course.Stages()))
 		if err != nil {
 			return rejected(err)
 		}
 		generated = pruned.Over(generated)
 	}
-	command := []string{"test", "-c", "-vet=off", ldflags}
-	out, messages, err := r.goBuild(ctx, generated.Over(b.changes), command, s.TestDir)
-	if b.buildErr = messages; err != nil || messages != "" {
-		return b, err
-	}
 	dir := filepath.Join(opts.Root, filepath.FromSlash(s.TestDir))
 	if _, err := os.Stat(dir); err != nil {
 		dir = "" // the tests exist only in the overlay
 	}
-	sum, err := sumFile(out)
-	if err != nil {
-		return nil, fmt.Errorf("read the newly built test binary: %w", err)
+	file := &binary{dir: dir, tests: sources.tests, place: newPlace(opts, s, sources)}
+	file.compile = func(ctx context.Context) (string, error) {
+		command := []string{"test", "-c", "-vet=off", ldflags}
+		out, messages, err := r.goBuild(ctx, generated.Over(b.changes), command, s.TestDir)
+		if err == nil && messages == "" {
+			file.path = out
+			file.sum, err = sumFile(out)
+		}
+		return messages, err
 	}
-	b.binary = &binary{path: out, dir: dir, sum: sum, tests: sources.tests, place: newPlace(opts, s, sources)}
+	// A program with results is known to compile, and is needed only if a result is missing.
+	if r.loadResults(s, b, code); len(b.known) == 0 {
+		if b.buildErr, err = file.create(ctx); err != nil || b.buildErr != "" {
+			return b, err
+		}
+	}
+	b.binary = file
 	return b, nil
 }
 
@@ -137,7 +166,7 @@ func (r *runner) compileTests(ctx context.Context, run *stageRun, program *combi
 func (r *runner) goBuild(ctx context.Context, changes overlay.Files, command []string,
 	dir string) (out, messages string, err error) {
 	out = filepath.Join(r.scratch, strings.ToLower(rand.Text())+".test")
-	mounted, err := overlay.MountIn(out+"_overlay", r.opts.Root, changes)
+	mounted, err := overlay.Mount(r.opts.Root, changes)
 	if err != nil {
 		return "", "", err
 	}
@@ -148,30 +177,6 @@ func (r *runner) goBuild(ctx context.Context, changes overlay.Files, command []s
 	}
 	messages, err = goCommand(ctx, r.opts, append(args, "./"+dir))
 	return out, trimBuildMessage(mounted.Origin(messages), r.opts.Root), err
-}
-
-// missingC returns a message explaining the fix if there is no C compiler or cgo is disabled, and
-// "" otherwise.
-func missingC(ctx context.Context, opts Options) string {
-	cmd := exec.CommandContext(ctx, "go", "env", "CGO_ENABLED", "CC")
-	cmd.Dir = opts.Root
-	cmd.Env = buildEnv(opts)
-	out, err := cmd.Output()
-	if err != nil {
-		return "" // the build will report it
-	}
-	enabled, compiler, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	if enabled != "1" {
-		return "cgo, which is disabled or has no C compiler: install gcc or clang, and unset CGO_ENABLED"
-	}
-	words := strings.Fields(compiler) // CC may have arguments after the compiler name
-	if len(words) == 0 {
-		return ""
-	}
-	if _, err := exec.LookPath(words[0]); err != nil {
-		return fmt.Sprintf("a C compiler, but %s was not found: install gcc or clang", words[0])
-	}
-	return ""
 }
 
 // buildEnv returns the environment for the go command. A go.work in a parent directory and the
@@ -193,11 +198,7 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
 	cmd.WaitDelay = buildWaitDelay
-	ownGroup(cmd)
-	err = cmd.Run()
-	if cmd.Process != nil {
-		killGroup(cmd.Process)
-	}
+	err = sandbox.RunTrusted(cmd)
 
 	switch {
 	case context.Cause(ctx) == errBuildTimeout:
@@ -256,42 +257,26 @@ func newTestSources() *testSources {
 // readTestSources parses the test files in a directory, applying changes, which may add, replace or
 // delete files. It returns an error if the tests have a TestMain, because the grader adds its own.
 func readTestSources(root, dir string, changes overlay.Files) (*testSources, error) {
-	files := overlay.Files{}
-	// The directory may be missing if all the test files come from changes.
-	entries, dirErr := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))
-	for _, e := range entries {
-		if !isTestFile(e.Name()) || !e.Type().IsRegular() {
-			continue
-		}
-		content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(dir), e.Name()))
-		if err != nil {
-			return nil, fmt.Errorf("the tests can't be read: %w", err)
-		}
-		files[e.Name()] = append([]byte{}, content...) // never nil, which would mean a deleted file
+	const withTests = true
+	pkg, err := readPackage(root, dir, withTests, changes)
+	if err != nil {
+		return nil, fmt.Errorf("the tests can't be read: %w", err)
 	}
-	for p, content := range changes {
-		if name := path.Base(p); path.Dir(p) == dir && isTestFile(name) {
-			files[name] = content
-		}
-	}
-
 	s := newTestSources()
-	for _, name := range files.Paths() {
-		if files.Has(name) { // false for a file marked as deleted in changes
-			if err := s.add(path.Join(dir, name), files[name]); err != nil {
-				return nil, err
-			}
+	for _, name := range filter(pkg.files.Paths(), isTestFile) {
+		if err := s.add(name, pkg.files[name]); err != nil {
+			return nil, err
 		}
 	}
 	if s.pkg == "" {
-		return nil, errors.Join(fmt.Errorf("there are no tests in %s", dir), dirErr)
+		return nil, fmt.Errorf("there are no tests in %s", dir)
 	}
 	return s, nil
 }
 
 // isTestFile reports whether the go command treats a file with this name as a test file.
 func isTestFile(name string) bool {
-	return strings.HasSuffix(name, "_test.go") && name[0] != '.' && name[0] != '_'
+	return strings.HasSuffix(name, "_test.go") && !gofile.IsSkipped(path.Base(name))
 }
 
 // add parses a test file and records its package, its tests and its calls to t.Log.
@@ -322,17 +307,9 @@ func (s *testSources) add(name string, content []byte) error {
 // addLogCalls records the lines on which the named file calls a Log or Logf method.
 func (s *testSources) addLogCalls(name string, fset *token.FileSet, file *ast.File) {
 	ast.Inspect(file, func(n ast.Node) bool {
-		call, isCall := n.(*ast.CallExpr)
-		if !isCall {
-			return true
-		}
-		method, isSelector := call.Fun.(*ast.SelectorExpr)
-		if !isSelector {
-			return true
-		}
-		if method.Sel.Name == "Log" || method.Sel.Name == "Logf" {
-			line := fset.Position(call.Pos()).Line
-			s.logs[fmt.Sprintf("%s:%d", path.Base(name), line)] = true
+		method, ok := n.(*ast.SelectorExpr)
+		if ok && (method.Sel.Name == "Log" || method.Sel.Name == "Logf") {
+			s.logs[fmt.Sprintf("%s:%d", path.Base(name), fset.Position(n.Pos()).Line)] = true
 		}
 		return true
 	})
@@ -372,24 +349,14 @@ type place struct {
 	stubs map[string]string
 }
 
-// suiteFiles returns the paths of the files in dir, keyed by name. It returns nil if dir is "".
-func suiteFiles(root, dir string) map[string]string {
-	if dir == "" {
-		return nil
-	}
-	paths := map[string]string{}
-	entries, _ := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir))) // the compiler reports a missing package
-	for _, e := range entries {
-		paths[e.Name()] = path.Join(dir, e.Name())
-	}
-	return paths
-}
-
 func newPlace(opts Options, stage course.Stage, sources *testSources) place {
 	p := place{module: modulePath(opts.Root), testDir: stage.TestDir, files: sources.files, logs: sources.logs,
-		own: map[string]bool{}, stubs: map[string]string{}}
-	p.suite = suiteFiles(opts.Root, stage.SuiteDir)
-	p.dirs = stageDirs(slices.Concat(course.Stages(), opts.Stages))
+		suite: map[string]string{}, own: map[string]bool{}, stubs: map[string]string{}}
+	suite, _ := fs.Glob(os.DirFS(opts.Root), stage.SuiteDir+"/*.go") // finds nothing without a SuiteDir
+	for _, file := range suite {
+		p.suite[path.Base(file)] = file
+	}
+	p.dirs = StageDirs(slices.Concat(course.Stages(), opts.Stages))
 	for _, file := range stage.Files() {
 		p.own[file] = true
 	}

@@ -26,9 +26,16 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+	"time"
 )
 
 func isFirstRun() bool { return os.Mkdir(os.Getenv("HAS_RUN"), 0o755) == nil }
+
+func init() { // as if a virus scanner held up the new binary
+	if os.Getenv("STALL") != "" && isFirstRun() {
+		time.Sleep(time.Hour)
+	}
+}
 
 func starve() {
 	syscall.Kill(os.Getpid(), syscall.SIGSTOP)
@@ -98,20 +105,11 @@ func TestOnlyADoubtfulFailureGetsASecondRun(t *testing.T) {
 		{course.Test{Name: "TestAlwaysKilled"}, grade.Crashed},
 		{course.Test{Name: "TestFailsOnce"}, grade.Failed},
 	} {
-		t.Run(tt.test.Name+" in a grade", func(t *testing.T) {
+		t.Run(tt.test.Name, func(t *testing.T) {
 			t.Parallel()
 			report, err := grade.Run(t.Context(), busyOptions(t, tt.test))
 			require.NoError(t, err)
 			assert.Equal(t, tt.want, find(t, report, tt.test.Name).Outcome)
-		})
-		t.Run(tt.test.Name+" as for a mutant", func(t *testing.T) {
-			t.Parallel()
-			opts := busyOptions(t, tt.test)
-			tests, buildErr, err := grade.Build(t.Context(), opts, opts.Stages[0])
-			require.NoError(t, err)
-			require.Empty(t, buildErr)
-			defer tests.Close()
-			assert.Equal(t, tt.want, tests.Run(t.Context(), tt.test).Outcome)
 		})
 	}
 }
@@ -122,29 +120,11 @@ func TestMachineThatStaysTooBusyGivesNoGrade(t *testing.T) {
 	assert.ErrorContains(t, err, "The machine is too busy")
 }
 
-// stallingTests hang during the first startup, as if a virus scanner held up the new binary.
-const stallingTests = `package stage9a_test
-
-import (
-	"os"
-	"testing"
-	"time"
-)
-
-func init() {
-	if os.Mkdir(os.Getenv("HAS_RUN"), 0o755) == nil {
-		time.Sleep(time.Hour)
-	}
-}
-
-func TestIt(t *testing.T) {}
-`
-
 func TestStallAtStartupCostsNoPoints(t *testing.T) {
 	t.Parallel()
 	opts := busyOptions(t, course.Test{})
-	write(t, opts.Root, map[string]string{"labs/tests/9a/busy_test.go": stallingTests})
-	opts.Stages[0].Tests = slices.Repeat([]course.Test{{Name: "TestIt", Points: 10}}, 4)
+	opts.Env = append(opts.Env, "STALL=1")
+	opts.Stages[0].Tests = slices.Repeat([]course.Test{{Name: "TestFailsOnce", Points: 10}}, 4)
 	opts.Jobs = 1
 	opts.StartTimeout = 2 * time.Second
 	report, err := grade.Run(t.Context(), opts)

@@ -12,30 +12,19 @@ import (
 	"time"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/sandbox"
 )
 
 // execution describes a test process that has exited.
 type execution struct {
-	transcript               // the parsed output
-	output     string        // the output as text, truncated
-	exit       int           // exit status; -1 if killed by a signal
-	signal     string        // the signal that killed it
-	startErr   error         // the process did not start
-	cancelled  bool          // the run was interrupted
-	limit      time.Duration // time limit; see ownTime
-	timedOut   bool
-	busy       bool          // with timedOut: it spent most of the time waiting for a CPU or the disk
-	delayed    time.Duration // how long it waited for a CPU or the disk
-	used       time.Duration // CPU time
-	printed    *volume       // how much it has printed
-	excess     string        // with timedOut: the limit on output, if that stopped it early
+	sandbox.Result
+	transcript          // the parsed output
+	output     string   // the output as text, truncated
+	traces     []string // names of the trace files for failed runs
 
+	limit        time.Duration
 	startTimeout time.Duration // the time within which the test must begin
-	memory       int64         // bytes in use if it was killed at the memory limit, otherwise 0
 	memoryMax    int64         // the memory limit in bytes
-	processes    int           // process count if it was killed at the process limit, otherwise 0
-	duration     time.Duration
-	traces       []string // names of the trace files for failed runs
 }
 
 // evaluation is the result of evaluate.
@@ -48,11 +37,11 @@ type evaluation struct {
 // evaluate returns the outcome of a test and a message that explains it. Several explanations may
 // fit, so it checks the most certain ones first.
 func evaluate(e execution, p place) evaluation {
-	if e.cancelled {
+	if e.Cancelled {
 		return evaluation{outcome: NotRun, message: "interrupted"}
 	}
-	if e.startErr != nil {
-		return evaluation{outcome: Failed, message: "the test's process could not be started: " + e.startErr.Error()}
+	if e.Err != nil {
+		return evaluation{outcome: Failed, message: "the test's process could not be started: " + e.Err.Error()}
 	}
 	if passed(e) {
 		return evaluation{outcome: Passed}
@@ -61,32 +50,32 @@ func evaluate(e execution, p place) evaluation {
 		message := "not implemented: " + strings.Join(stubs, ", ")
 		return evaluation{outcome: NotImplemented, message: message, stubs: stubs}
 	}
-	if report, ok := unshrunkFailure(e); ok {
+	if report, ok := strings.CutPrefix(e.lastMessage(), beforeShrinking); ok {
 		return evaluation{outcome: Failed, message: report + "\nThis failure was not shrunk: the code hangs or " +
 			"crashes in a shorter run." + whereItEnded(e, p)}
 	}
 	switch {
-	case e.memory > 0:
+	case e.Memory > 0:
 		message := fmt.Sprintf("killed because it used %d MiB of memory; the limit is %d MiB",
-			e.memory>>20, e.memoryMax>>20)
+			e.Memory>>20, e.memoryMax>>20)
 		// The runtime can't show the stack of a goroutine that is in the middle of a long copy.
 		if where := p.whereItWas(e); strings.HasPrefix(where, wasIn) {
 			message += where
 		}
 		return evaluation{outcome: Crashed, message: message}
-	case e.processes > 0:
+	case e.Processes > 0:
 		return evaluation{
 			outcome: Crashed,
-			message: fmt.Sprintf("killed because it had started %d processes", e.processes),
+			message: fmt.Sprintf("killed because it had started %d processes", e.Processes),
 		}
-	case e.busy:
+	case e.Busy:
 		return evaluation{outcome: NotRun, message: starvedMessage(e, p)}
-	case e.excess != "" && e.began:
-		message := "it printed more than " + e.excess + ", so it was stopped: look for an endless loop, or print less"
+	case e.Excess != "" && e.began:
+		message := "it printed more than " + e.Excess + ", so it was stopped: look for an endless loop, or print less"
 		return evaluation{outcome: TimedOut, message: message + p.whereItWas(e)}
-	case e.timedOut && !e.began:
+	case e.TimedOut && !e.began:
 		return evaluation{outcome: NeverBegan, message: neverBeganMessage(e, p)}
-	case e.timedOut:
+	case e.TimedOut:
 		return evaluation{outcome: TimedOut, message: timeoutMessage(e, p)}
 	}
 	if message, ok := crashMessage(e, p); ok {
@@ -98,17 +87,17 @@ func evaluate(e execution, p place) evaluation {
 // beforeShrinking is the prefix of the message a test uses to save a failure; see simkit.Found.
 const beforeShrinking = "before shrinking: "
 
-// unshrunkFailure returns the failure that a test was shrinking when its process ended, if any.
-func unshrunkFailure(e execution) (report string, ok bool) {
+// lastMessage returns what the test logged last, such as the argument to t.Skip, or "".
+func (e execution) lastMessage() string {
 	if len(e.blocks) == 0 {
-		return "", false
+		return ""
 	}
-	return strings.CutPrefix(e.blocks[len(e.blocks)-1].text, beforeShrinking)
+	return e.blocks[len(e.blocks)-1].text
 }
 
 // whereItEnded returns a suffix giving the position where a process crashed or was stopped.
 func whereItEnded(e execution, p place) string {
-	if e.timedOut {
+	if e.TimedOut {
 		return p.whereItWas(e)
 	}
 	_, stacks, _ := strings.Cut(e.output, "\ngoroutine ")
@@ -118,9 +107,9 @@ func whereItEnded(e execution, p place) string {
 // passed reports whether the test has earned its points. See package invariant 1.
 func passed(e execution) bool {
 	guardAgrees := e.completed && e.proved && e.proofCode == 0
-	withinLimits := !e.timedOut && e.memory == 0 && e.processes == 0
+	withinLimits := !e.TimedOut && e.Memory == 0 && e.Processes == 0
 	onlyPassed := e.passes == 1 && e.fails == 0 && e.skips == 0
-	return guardAgrees && withinLimits && onlyPassed && e.exit == 0
+	return guardAgrees && withinLimits && onlyPassed && e.Exit == 0
 }
 
 var (
@@ -131,7 +120,7 @@ var (
 	// the file and the line.
 	traceFile   = regexp.MustCompile(`(?m)^\s+(\S+\.go):(\d+)`)
 	outOfMemory = "runtime: out of memory"
-	quitHeader  = "SIGQUIT: quit" // precedes the stack traces triggered by requestStackTraces
+	quitHeader  = "SIGQUIT: quit" // precedes the stack traces that the sandbox asks for
 )
 
 // fromOutline separates the function from the stage in the description of an outline's stub.
@@ -205,7 +194,7 @@ func (p place) wasAt(trace string) string {
 // timeoutMessage says that the test was stopped at its time limit, and where it was at that point.
 func timeoutMessage(e execution, p place) string {
 	message := fmt.Sprintf("still running after %v, so it was stopped", e.limit)
-	if e.used < e.limit/2 { // the process slept most of the time
+	if e.Used < e.limit/2 { // the process slept most of the time
 		message = fmt.Sprintf("still waiting after %v, so it was stopped", e.limit)
 	}
 	return message + p.whereItWas(e)
@@ -214,7 +203,7 @@ func timeoutMessage(e execution, p place) string {
 // starvedMessage says that the test was stopped before it had used up its time limit.
 func starvedMessage(e execution, p place) string {
 	what := fmt.Sprintf("%s was stopped after %v, mostly spent waiting for a CPU or the disk",
-		e.test, e.duration.Round(time.Second))
+		e.test, e.Duration.Round(time.Second))
 	return what + p.whereItWas(e) +
 		"\nThe machine is too busy: close other programs and try again. If it is idle, look for a loop that " +
 		"syncs files."
@@ -249,8 +238,8 @@ func crashMessage(e execution, p place) (string, bool) {
 			return recovered.ReplaceAllString(line, "") + p.at(rest) + stepsBeforePanic(e), true
 		}
 	}
-	if e.signal != "" {
-		return "the process was killed by a signal: " + e.signal, true
+	if e.Signal != "" {
+		return "the process was killed by a signal: " + e.Signal, true
 	}
 	return "", false
 }
@@ -259,10 +248,7 @@ func crashMessage(e execution, p place) (string, bool) {
 // seed logs them, along with its replay command, just before it propagates a panic. The suffix is
 // that log message, if any.
 func stepsBeforePanic(e execution) string {
-	if len(e.blocks) == 0 {
-		return ""
-	}
-	if last := e.blocks[len(e.blocks)-1].text; replayLine.MatchString(last) && strings.Contains(last, "\n") {
+	if last := e.lastMessage(); replayLine.MatchString(last) && strings.Contains(last, "\n") {
 		return "\n" + last
 	}
 	return ""
@@ -273,14 +259,14 @@ func failureMessage(e execution, p place) string {
 	// In these cases, the test didn't report a failure.
 	switch {
 	case e.fails == 0 && e.skips > 0:
-		return "it was skipped, and a skipped test earns nothing" + reasonSuffix(e)
+		return strings.TrimSuffix("it was skipped, and a skipped test earns nothing: "+e.lastMessage(), ": ")
 	case e.fails == 0 && !e.proved && e.passes > 0:
 		return fmt.Sprintf(
 			"the process printed that the test passed, but exited (status %d) before the test finished",
-			e.exit)
+			e.Exit)
 	case e.fails == 0 && !e.proved:
 		return fmt.Sprintf("the process exited (status %d) in the middle of the test: does the code call os.Exit or "+
-			"log.Fatal?", e.exit)
+			"log.Fatal?", e.Exit)
 	case e.fails == 0 && (e.passes != 1 || e.proofCode == 0):
 		return "the test did not report a result of its own"
 	}
@@ -305,15 +291,6 @@ func failureMessage(e execution, p place) string {
 		message += fmt.Sprintf("\n(and %d more that failed)", others)
 	}
 	return message
-}
-
-// reasonSuffix returns a colon followed by the test's last message, or "" if there is none. In a
-// skipped test, the last message is the argument to t.Skip.
-func reasonSuffix(e execution) string {
-	if len(e.blocks) == 0 {
-		return ""
-	}
-	return ": " + e.blocks[len(e.blocks)-1].text
 }
 
 // pickReason returns the first message from a failed test or subtest that is not a log line, and

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/internal/sandbox"
 )
 
 // testPlace describes a stage 1a in which the student writes the function Open.
@@ -64,6 +66,12 @@ tinykv/kv/engine/badger.Open(...)
 	tinykv/kv/engine/badger/open.go:30 +0x44
 `
 
+// failedWith returns a run that fails with these messages.
+func failedWith(blocks ...block) execution {
+	output := transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"}, blocks: blocks}
+	return execution{transcript: output, Result: sandbox.Result{Exit: 1}}
+}
+
 // Each case describes how a test process exited, and the outcome and message that evaluate must
 // derive from that. A Go program exits with status 1 after a failed test, 2 after a panic, and 66
 // after a data race. The proved field is set if the guard (see guard.go) saw the tests finish, and
@@ -77,7 +85,7 @@ func TestEvaluate(t *testing.T) {
 		"a hang while a failure is shrunk": {
 			execution{
 				transcript: transcript{began: true, blocks: []block{{text: beforeShrinking + "two leaders"}}},
-				timedOut:   true,
+				Result:     sandbox.Result{TimedOut: true},
 				output: "SIGQUIT: quit\n\ngoroutine 7 [running]:\nbadger.Open()\n" +
 					"\ttinykv/kv/engine/badger/open.go:30\n",
 			},
@@ -86,26 +94,27 @@ func TestEvaluate(t *testing.T) {
 				"it was in badger.Open at kv/engine/badger/open.go:30",
 		},
 		"a race in a test that passed otherwise": {
-			execution{transcript: transcript{test: "TestX", proved: true, passes: 1}, exit: 66, output: raceText},
+			execution{transcript: transcript{test: "TestX", proved: true, passes: 1},
+				Result: sandbox.Result{Exit: 66}, output: raceText},
 			Crashed,
 			"data race: two goroutines access the same memory, and one of them writes\nat kv/engine/badger/write.go:33",
 		},
 		"a race in a test that failed for it": {
 			execution{
 				transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1},
-				exit:       1,
+				Result:     sandbox.Result{Exit: 1},
 				output:     raceText,
 			},
 			Crashed,
 			"data race: two goroutines access the same memory, and one of them writes\nat kv/engine/badger/write.go:33",
 		},
 		"a panic in the reference's code": {
-			execution{output: referencePanic, exit: 2}, Crashed,
+			execution{output: referencePanic, Result: sandbox.Result{Exit: 2}}, Crashed,
 			"panic: runtime error: index out of range [3] with length 3\nat kv/engine/badger/checksum.go:12\n" +
 				"called from kv/engine/badger/open.go:30",
 		},
 		"a panic in provided code of the student's file": {
-			execution{output: recursivePanic, exit: 2}, Crashed,
+			execution{output: recursivePanic, Result: sandbox.Result{Exit: 2}}, Crashed,
 			"panic: no batch\nat kv/engine/badger/open.go:50\ncalled from kv/engine/badger/open.go:55\n" +
 				"called from kv/engine/badger/open.go:30",
 		},
@@ -113,28 +122,29 @@ func TestEvaluate(t *testing.T) {
 			execution{
 				transcript: transcript{blocks: []block{{text: "done: put a\nreplay: labs test"}}},
 				output:     referencePanic,
-				exit:       2,
+				Result:     sandbox.Result{Exit: 2},
 			},
 			Crashed,
 			"panic: runtime error: index out of range [3] with length 3\nat kv/engine/badger/checksum.go:12\n" +
 				"called from kv/engine/badger/open.go:30\ndone: put a\nreplay: labs test",
 		},
 		"no memory": {
-			execution{output: "fatal error: runtime: out of memory\n\nruntime stack:\n", exit: 2},
+			execution{output: "fatal error: runtime: out of memory\n\nruntime stack:\n",
+				Result: sandbox.Result{Exit: 2}},
 			Crashed,
 			"out of memory",
 		},
 		"a signal": {
-			execution{signal: "segmentation fault", exit: -1},
+			execution{Result: sandbox.Result{Signal: "segmentation fault", Exit: -1}},
 			Crashed,
 			"the process was killed by a signal: segmentation fault",
 		},
 		"a log line that looks like a panic": {
-			execution{output: "panic: not really\n", exit: 3}, Failed,
+			execution{output: "panic: not really\n", Result: sandbox.Result{Exit: 3}}, Failed,
 			"the process exited (status 3) in the middle of the test: does the code call os.Exit or log.Fatal?",
 		},
 		"a stub whose panic was recovered, so the test hangs": {
-			execution{output: "handler: " + stubPanic, timedOut: true}, NotImplemented,
+			execution{output: "handler: " + stubPanic, Result: sandbox.Result{TimedOut: true}}, NotImplemented,
 			"not implemented: Open in kv/engine/badger/open.go",
 		},
 		"a pass without proof": {
@@ -155,35 +165,23 @@ func TestEvaluate(t *testing.T) {
 			"it failed without giving a reason",
 		},
 		"a failure of several lines that ends with its replay, after a log of a simulator": {
-			execution{
-				transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
-					blocks: []block{
-						{"TestX", "play.go:30", "TestX: 5 seeds, 300 events"},
-						{"TestX", "x_test.go:11", "replay: make project1a RUN=TestX SEED=2"},
-						{"TestX", "x_test.go:11", "two leaders\n    replay:   make project1a RUN=TestX SEED=3"},
-					}},
-				exit: 1,
-			},
+			failedWith(
+				block{"TestX", "play.go:30", "TestX: 5 seeds, 300 events"},
+				block{"TestX", "x_test.go:11", "replay: make project1a RUN=TestX SEED=2"},
+				block{"TestX", "x_test.go:11", "two leaders\n    replay:   make project1a RUN=TestX SEED=3"},
+			),
 			Failed, "two leaders\n    replay:   make project1a RUN=TestX SEED=3\nat labs/tests/1a/x_test.go:11",
 		},
 		"a failure that only a shared helper reports": {
-			execution{
-				transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
-					blocks: []block{{"TestX", "helper.go:30", "no leader"}}},
-				exit: 1,
-			},
+			failedWith(block{"TestX", "helper.go:30", "no leader"}),
 			Failed, "no leader",
 		},
 		"a failure in the suite that the stage's tests call": {
-			execution{
-				transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
-					blocks: []block{{"TestX", "cases.go:30", "no pair"}}},
-				exit: 1,
-			},
+			failedWith(block{"TestX", "cases.go:30", "no pair"}),
 			Failed, "no pair\nat kv/engine/enginetest/cases.go:30",
 		},
-		"interrupted": {execution{cancelled: true, transcript: transcript{proved: true, passes: 1}},
-			NotRun, "interrupted"},
+		"interrupted": {execution{Result: sandbox.Result{Cancelled: true},
+			transcript: transcript{proved: true, passes: 1}}, NotRun, "interrupted"},
 	} {
 		v := evaluate(c.e, testPlace)
 		assert.Equal(t, c.outcome, v.outcome, name)

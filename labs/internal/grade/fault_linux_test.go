@@ -65,7 +65,7 @@ func TestOnlyTheRaceDetectorNeedsACCompiler(t *testing.T) {
 	sharedRun(t) // writes the tree to shared.root
 	assert.NoError(t, gradeTwo(t, "CGO_ENABLED=0"))
 	for env, want := range map[string]string{
-		"CGO_ENABLED=0":                   "the race detector needs cgo, which is disabled",
+		"CGO_ENABLED=0":                   "unset CGO_ENABLED",
 		"CC=a-compiler-that-is-not-there": "install gcc or clang",
 	} {
 		_, err := grade.Run(t.Context(), grade.Options{
@@ -116,7 +116,7 @@ func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 // gradeInLimitedTemp mounts a file system visible only to this process and its children, and logs
 // why there is no grade.
 func gradeInLimitedTemp(t *testing.T, options string) {
-	layOut(t, shared.root)
+	layOut(t, "tree", shared.root)
 	dir := t.TempDir()
 	// The system call takes two of the options as flags and the rest as a string.
 	var flags uintptr

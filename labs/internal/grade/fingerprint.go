@@ -44,7 +44,7 @@ func Fingerprint(root string, code *combine.Code, s course.Stage, counted Fallba
 	h := sha256.New()
 	for _, dir := range slices.Sorted(slices.Values(dirs)) {
 		if files := p.packages[dir].files; !code.Covers(dir) {
-			fmt.Fprintln(h, versionOf(files))
+			fmt.Fprintln(h, files.Version())
 		}
 	}
 	fmt.Fprintln(h, digest)

@@ -5,7 +5,9 @@ package grade
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"tinykv/labs/course"
@@ -75,6 +77,14 @@ type Report struct {
 	Refused     bool   // with NotGraded: the submission is at fault, not the machine
 }
 
+// ErrSubmission means that a submission is neither a whole workspace nor what make submit writes.
+// It gets no grade, because the work may be correct.
+var ErrSubmission = errors.New("run make submit in your workspace, and hand in the submission.zip that it writes")
+
+// OtherVersion is the notice for a submission whose starter differs from the grader's.
+const OtherVersion = "the submission was made with another version of the course than the grader's, so the " +
+	"points may be wrong: grade it with the version that the class uses, or run make update and make submit again"
+
 // NotGraded returns the report for an error that prevented grading.
 func NotGraded(err error) *Report {
 	return &Report{NotGraded: Printable(Explain(err).Error()), Refused: errors.Is(err, ErrSubmission)}
@@ -98,42 +108,36 @@ func (s *StageResult) WithholdBudgets() {
 	}
 }
 
-// Points returns the total points for the stage's tests.
-func (s StageResult) Points() int {
-	sum := 0
-	for _, t := range s.Tests {
-		sum += t.Points
+func total[T any, N ~int | ~int64](list []T, value func(T) N) (sum N) {
+	for _, item := range list {
+		sum += value(item)
 	}
 	return sum
+}
+
+// Points returns the total points for the stage's tests.
+func (s StageResult) Points() int {
+	return total(s.Tests, func(t TestResult) int { return t.Points })
 }
 
 // MaxPoints returns the points that the stage's tests can earn.
 func (s StageResult) MaxPoints() int {
-	sum := 0
-	for _, t := range s.Tests {
-		sum += t.MaxPoints
-	}
-	return sum
+	return total(s.Tests, func(t TestResult) int { return t.MaxPoints })
 }
 
 // Duration returns the total duration of the stage's tests, excluding the build.
 func (s StageResult) Duration() time.Duration {
-	sum := time.Duration(0)
-	for _, t := range s.Tests {
-		sum += t.Duration
-	}
-	return sum
+	return total(s.Tests, func(t TestResult) time.Duration { return t.Duration })
 }
 
 // PassedTests returns the number of tests that passed.
 func (s StageResult) PassedTests() int {
-	n := 0
-	for _, t := range s.Tests {
-		if t.Outcome == Passed {
-			n++
-		}
-	}
-	return n
+	return len(filter(s.Tests, func(t TestResult) bool { return t.Outcome == Passed }))
+}
+
+// IsCutShort reports whether the run ended before all of the stage's tests had a result.
+func (s StageResult) IsCutShort() bool {
+	return slices.ContainsFunc(s.Tests, func(t TestResult) bool { return t.Outcome == NotRun })
 }
 
 // Passed reports whether every test in the stage passed. It is false for a stage with no tests.
@@ -141,30 +145,17 @@ func (s StageResult) Passed() bool { return len(s.Tests) > 0 && s.PassedTests() 
 
 // Points returns the sum over all stages.
 func (r *Report) Points() int {
-	sum := 0
-	for _, s := range r.Stages {
-		sum += s.Points()
-	}
-	return sum
+	return total(r.Stages, StageResult.Points)
 }
 
 // MaxPoints returns the sum over all stages.
 func (r *Report) MaxPoints() int {
-	sum := 0
-	for _, s := range r.Stages {
-		sum += s.MaxPoints()
-	}
-	return sum
+	return total(r.Stages, StageResult.MaxPoints)
 }
 
 // Passed reports whether every test in every stage passed. It is false for a report with no stages.
 func (r *Report) Passed() bool {
-	for _, s := range r.Stages {
-		if !s.Passed() {
-			return false
-		}
-	}
-	return len(r.Stages) > 0
+	return len(r.Stages) > 0 && len(filter(r.Stages, StageResult.Passed)) == len(r.Stages)
 }
 
 // Each iterates over the test results in report order.
@@ -176,4 +167,19 @@ func (r *Report) Each(yield func(StageResult, TestResult) bool) {
 			}
 		}
 	}
+}
+
+// maxListed is the maximum number of files listed in a notice about ungraded files.
+const maxListed = 8
+
+// Notice returns one notice listing the first few files, or none if there are no files.
+func Notice(what string, files []string) []string {
+	if len(files) == 0 {
+		return nil
+	}
+	text := what + ": " + strings.Join(files[:min(len(files), maxListed)], ", ")
+	if len(files) > maxListed {
+		text += fmt.Sprintf(" and %d more", len(files)-maxListed)
+	}
+	return []string{Printable(text)}
 }

@@ -7,12 +7,9 @@ import (
 	"context"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -32,7 +29,7 @@ func sharedRun(t *testing.T) *grade.Report {
 	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")
 	shared.once.Do(func() {
-		layOut(t, shared.root)
+		layOut(t, "tree", shared.root)
 		if shared.err = os.MkdirAll(shared.scratch, 0o755); shared.err != nil {
 			return
 		}
@@ -160,34 +157,6 @@ func TestLongOutputKeepsItsBeginningAndEnd(t *testing.T) {
 	assert.Equal(t, "    box_test.go:16: all is well", find(t, sharedRun(t), "TestPasses").Output)
 }
 
-func TestNoFilesOrProcessesRemain(t *testing.T) {
-	report := sharedRun(t)
-	entries, err := os.ReadDir(shared.scratch)
-	require.NoError(t, err)
-	assert.Empty(t, entries)
-
-	output := find(t, report, "TestLeavesChild").Output
-	m := regexp.MustCompile(`child (\d+)`).FindStringSubmatch(output)
-	require.NotNil(t, m, "the test did not print the id of its child")
-	pid, _ := strconv.Atoi(m[1])
-	assert.NoError(t, waitGone(pid), "process %d, which left its process group, is still there", pid)
-}
-
-// waitGone waits until a killed process no longer exists or is a zombie.
-func waitGone(pid int) error {
-	deadline := time.Now().Add(time.Minute)
-	for {
-		stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-		if err != nil || strings.Contains(string(stat), ") Z ") {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return syscall.EBUSY
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
 func TestInterruptedBuildIsNoBuildError(t *testing.T) {
 	sharedRun(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -211,28 +180,6 @@ func fingerprint(t *testing.T, root string, reference overlay.Files, s course.St
 	return grade.Fingerprint(root, code, s, "")
 }
 
-func TestFingerprintChangesWithTheSources(t *testing.T) {
-	root := t.TempDir()
-	layOut(t, root)
-	dirs, files, err := grade.Sources(root, "labs/tests/9a")
-	require.NoError(t, err)
-	assert.Equal(t, []string{"labs/tests/9a", "box"}, dirs)
-	assert.Equal(t, []string{"box/box.go", "labs/tests/9a/box_test.go"}, files)
-	change := func(name, content string) {
-		t.Helper()
-		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(content), 0o644))
-	}
-	s := course.Stage{ID: "9a", TestDir: "labs/tests/9a", Functions: []course.Function{{File: "box/box.go"}}}
-	before := fingerprint(t, root, nil, s)
-	change("asleep/asleep.go", "package asleep // not a source of 9a")
-	change("box/box_test.go", "package box // a test beside the code is not one either")
-	assert.Equal(t, before, fingerprint(t, root, nil, s))
-	assert.NotEmpty(t, before)
-	change("box/box.go", "package box; func syntax error")
-	assert.NotEqual(t, before, fingerprint(t, root, nil, s),
-		"the fingerprint did not change with box/box.go")
-}
-
 func TestFingerprintChangesWithEveryPackageThatIsCompiled(t *testing.T) {
 	root := t.TempDir()
 	write(t, root, map[string]string{
@@ -248,6 +195,8 @@ func TestFingerprintChangesWithEveryPackageThatIsCompiled(t *testing.T) {
 		"go.mod": []byte("module tiny\n"), "box/box.go": []byte("package box"), "provided/provided.go": {},
 	}
 	for file, matters := range map[string]bool{
+		"box/more.go":          true,
+		"box/box_test.go":      false,
 		"mine/more.go":         true,
 		"mine/inner/inner.go":  true,
 		"provided/provided.go": true,
@@ -330,4 +279,17 @@ func TestIt(t *testing.T) { go func() { for { log.Print("tick") } }(); time.Slee
 	report, err := grade.Run(t.Context(), opts)
 	require.NoError(t, err)
 	assert.Equal(t, runs, report.Points())
+}
+
+func TestNoFilesOrProcessesRemain(t *testing.T) {
+	child := regexp.MustCompile(`child (\d+)`).FindStringSubmatch(find(t, sharedRun(t), "TestLeavesChild").Output)
+	require.NotNil(t, child, "the test did not print the id of its child")
+	assert.Eventually(t, func() bool {
+		stat, err := os.ReadFile("/proc/" + child[1] + "/stat")
+		return err != nil || strings.Contains(string(stat), ") Z ")
+	}, time.Minute, 5*time.Millisecond, "process %s, which left its process group, is still there", child[1])
+
+	entries, err := os.ReadDir(shared.scratch)
+	require.NoError(t, err)
+	assert.Empty(t, entries)
 }

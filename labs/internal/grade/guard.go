@@ -19,7 +19,6 @@ package grade
 
 import (
 	"fmt"
-	"maps"
 	"path"
 	"strings"
 
@@ -106,11 +105,7 @@ const guardFile = "zz_labs_guard_test.go"
 // reader of the input also needs. The rest of the name is a hash of the program's code. No code can
 // contain its own hash, so it can't import the package, and yet Go can reuse an earlier build.
 func guardFiles(p *program, dir, pkg string) overlay.Files {
-	code := overlay.Files{}
-	for _, source := range p.packages {
-		maps.Copy(code, source.files)
-	}
-	input := "0" + versionOf(code)
+	input := "0" + p.version()
 	return overlay.Files{
 		path.Join(input, "input.go"): []byte(inputSource),
 		path.Join(dir, guardFile):    fmt.Appendf(nil, guardSource, pkg, path.Join(p.module, input)),

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"tinykv/labs/internal/sandbox"
 )
 
 // faults lists the known machine faults. sign is a regular expression matched against the text of a
@@ -114,7 +116,7 @@ func checkResources(dir string) error {
 		}
 		defer file.Close()
 		if open == 0 {
-			err = allocate(file, testDiskBytes)
+			err = sandbox.Allocate(file, testDiskBytes)
 		}
 		if err != nil {
 			return Explain(fmt.Errorf("allocate %d MiB in %s: %w", testDiskBytes>>20, dir, err))
@@ -129,9 +131,9 @@ var fewThreads = regexp.MustCompile(`(?m)^runtime: failed to create new OS threa
 
 // testFault returns the machine fault that may have kept a test from passing, or nil.
 func testFault(e execution, b *binary) error {
-	if e.startErr != nil {
+	if e.Err != nil {
 		if b.unchanged() {
-			return Explain(e.startErr)
+			return Explain(e.Err)
 		}
 		return nil // the code under test has replaced the binary
 	}

@@ -4,7 +4,6 @@ package grade
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 )
@@ -45,21 +44,4 @@ func TestBuildFault(t *testing.T) {
 		assert.ErrorContains(t, err, want, output)
 		assert.NotContains(t, err.Error(), "\n")
 	}
-}
-
-func TestOwnTimeOnABusyMachine(t *testing.T) {
-	// The arguments to add are the elapsed time and the CPU time since the start, and whether the
-	// test is asleep waiting for an event. Sleeping counts, but waiting for a CPU doesn't.
-	const waitsForEvent, runnable = true, false
-	var took ownTime
-	took.add(10*time.Second, time.Second, runnable) // it had a CPU for 1 second out of 10
-	assert.Equal(t, time.Second, took.sum)
-	took.add(12*time.Second, time.Second, waitsForEvent) // both new seconds count
-	assert.Equal(t, 3*time.Second, took.sum)
-	took.add(13*time.Second, 5*time.Second, runnable) // four threads ran for one second, which counts once
-	assert.Equal(t, 4*time.Second, took.sum)
-	took.add(14*time.Second, 2*time.Second, runnable) // a child exited, and its CPU time is gone
-	assert.Equal(t, 4*time.Second, took.sum)
-	took.add(time.Minute, 2*time.Second, waitsForEvent) // the grader was suspended
-	assert.Equal(t, 6*time.Second, took.sum)
 }

@@ -3,6 +3,7 @@
 package grade
 
 import (
+	"cmp"
 	"regexp"
 	"time"
 
@@ -49,9 +50,10 @@ type Options struct {
 	Hidden       func(stage string) bool // reports whether the stage is from a hidden pack; nil means none is
 	Env          []string                // added to the environment for go build and the tests
 	// Untrusted hides the environment (except PATH, LANG and TZ) from the tests, because it may
-	// contain secrets. If CanConfine reports true, it also hides other processes and all files but
+	// contain secrets. If the system allows it, it also hides other processes and all files but
 	// the test's own.
 	Untrusted bool
+	Cache     Cache                           // may be zero; not for use with Only, Race, Args or TraceDir
 	Args      []string                        // added to the arguments of each test's process, for example -seed=7
 	TraceDir  string                          // directory in the tree for traces of failed runs; "" means none
 	Replay    func(stage, test string) string // returns a command that reruns the test; nil means make project…
@@ -75,15 +77,9 @@ func (o Options) withDefaults() Options {
 	if o.Jobs <= 0 {
 		o.Jobs = DefaultJobs
 	}
-	if o.MemoryBytes <= 0 {
-		o.MemoryBytes = DefaultMemoryBytes
-	}
-	if o.HeadBytes <= 0 {
-		o.HeadBytes = outputHeadBytes
-	}
-	if o.StartTimeout <= 0 {
-		o.StartTimeout = DefaultStartTimeout
-	}
+	o.MemoryBytes = cmp.Or(o.MemoryBytes, DefaultMemoryBytes)
+	o.HeadBytes = cmp.Or(o.HeadBytes, outputHeadBytes)
+	o.StartTimeout = cmp.Or(o.StartTimeout, DefaultStartTimeout)
 	if o.Overlay == nil {
 		o.Overlay = func(string) overlay.Files { return nil }
 	}

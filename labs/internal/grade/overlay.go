@@ -34,7 +34,7 @@ func Overlay(ctx context.Context, opts Options, supplied []course.Stage,
 	// The caller may need only one package, so an error in another must not stand in its way.
 	var notices []string
 	for _, dir := range program.DirsWithExtraCode() {
-		inDir := func(s course.Stage) bool { return stageDirs([]course.Stage{s})[dir] }
+		inDir := func(s course.Stage) bool { return StageDirs([]course.Stage{s})[dir] }
 		plans := map[Fallback]combine.Plan{
 			"":        program.Plan,
 			Reset:     program.Reset(filter(supplied, inDir)...),
@@ -62,7 +62,7 @@ func Overlay(ctx context.Context, opts Options, supplied []course.Stage,
 			break
 		}
 	}
-	return program.Changes, append(notices, notice("built without "+brokenCode, program.LeftOut())...), ctx.Err()
+	return program.Changes, append(notices, Notice("built without "+brokenCode, program.LeftOut())...), ctx.Err()
 }
 
 // bestFallback returns the combination that counts for the student's last stage in a package. Only
@@ -72,7 +72,7 @@ func Overlay(ctx context.Context, opts Options, supplied []course.Stage,
 func (r *runner) bestFallback(ctx context.Context, program *combine.Program, dir string, reset combine.Plan,
 	lastRun LastRun) (Fallback, error) {
 	own := filter(r.opts.Table, func(s course.Stage) bool {
-		return stageDirs([]course.Stage{s})[dir] && r.code.IsEdited(s) && !program.Supplies(s)
+		return StageDirs([]course.Stage{s})[dir] && r.code.IsEdited(s) && !program.Supplies(s)
 	})
 	if len(own) == 0 {
 		return "", nil

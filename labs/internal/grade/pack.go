@@ -17,6 +17,8 @@ package grade
 
 import (
 	"fmt"
+	"go/token"
+	"maps"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -27,10 +29,11 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/workspace"
 )
 
 // PackFile is the name of a pack's table.
-const PackFile = "pack.toml"
+const PackFile = workspace.PackFile
 
 // packDir is where pack files are placed in the tree being graded.
 const packDir = "labs/tests/hidden"
@@ -79,10 +82,12 @@ func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 	if len(l.Tests) == 0 {
 		return nil, fail("%s lists no tests", PackFile)
 	}
-	files, err := overlay.Read(dir)
+	files, err := overlay.ReadWithModules(dir)
 	if err != nil {
 		return nil, err
 	}
+	// An editor may have made the pack a module, but its tests are compiled in the course's.
+	maps.DeleteFunc(files, func(p string, _ []byte) bool { return path.Base(p) == "go.mod" })
 	for i, t := range l.Tests {
 		if err := checkPackTest(t, table); err != nil {
 			return nil, fail("test %d: %v", i+1, err)
@@ -96,9 +101,8 @@ func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 
 // checkPackTest validates one test in a PackFile. table holds the course's stages.
 func checkPackTest(t packTest, table []course.Stage) error {
-	hasInvalidCharacter := strings.ContainsFunc(t.Name, func(r rune) bool { return !isWord(r) })
 	switch {
-	case !isTestName(t.Name) || hasInvalidCharacter:
+	case !isTestName(t.Name) || !token.IsIdentifier(t.Name):
 		return fmt.Errorf("%q is not a valid test function name", t.Name)
 	case t.Points < 1:
 		return fmt.Errorf("%s is worth %d points: give it at least 1", t.Name, t.Points)
@@ -112,14 +116,9 @@ func checkPackTest(t packTest, table []course.Stage) error {
 	return nil
 }
 
-// isWord reports whether r is an underscore, an ASCII digit or an ASCII letter.
-func isWord(r rune) bool {
-	return r == '_' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
-}
-
 // checkPackFiles compares the table with the tests in the files, package by package.
 func checkPackFiles(files overlay.Files, tests []packTest) error {
-	// The two maps below are keyed by the test's directory, a slash, and the test's name.
+	// The tests that have not been found yet, by directory and name.
 	listed := map[string]bool{}
 	for _, t := range tests {
 		key := path.Join(".", t.Package, t.Name)
@@ -129,11 +128,7 @@ func checkPackFiles(files overlay.Files, tests []packTest) error {
 		listed[key] = true
 	}
 
-	declared := map[string]bool{}
-	for _, p := range files.Paths() {
-		if !isTestFile(path.Base(p)) {
-			continue
-		}
+	for _, p := range filter(files.Paths(), isTestFile) {
 		s := newTestSources()
 		if err := s.add(p, files[p]); err != nil {
 			return err
@@ -143,20 +138,15 @@ func checkPackFiles(files overlay.Files, tests []packTest) error {
 			if !listed[key] {
 				return fmt.Errorf("%s declares %s, which %s does not list", p, name, PackFile)
 			}
-			declared[key] = true
+			delete(listed, key)
 		}
 	}
 	for _, t := range tests {
-		if !declared[path.Join(".", t.Package, t.Name)] {
+		if listed[path.Join(".", t.Package, t.Name)] {
 			return fmt.Errorf("%s is listed, but package %q does not declare it", t.Name, path.Join(".", t.Package))
 		}
 	}
 	return nil
-}
-
-// Version returns a hash of the pack's tests and points.
-func (p *Pack) Version() string {
-	return versionOf(overlay.Files{PackFile: fmt.Append(nil, p.Stages)}.Over(p.Files))
 }
 
 // AboutStage returns the course stage that a pack's stage tests: 1a for "midterm/1a/engine".

@@ -11,7 +11,10 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"tinykv/labs/internal/combine"
+	"tinykv/labs/internal/sandbox"
 )
 
 // Run grades a tree. If ctx is cancelled, it returns the report with the remaining tests marked
@@ -46,6 +49,11 @@ func Run(ctx context.Context, opts Options) (*Report, error) {
 	r.grade(ctx, hidden, false)
 	if err := faultIn(ctx); err != nil {
 		return nil, err
+	}
+	for _, s := range r.stages {
+		if err := s.saveResults(); err != nil {
+			return nil, err
+		}
 	}
 
 	report := r.report()
@@ -162,26 +170,30 @@ func (r *runner) fill(ctx context.Context, jobs []job) {
 	for _, j := range jobs {
 		hadTimedOut[j] = j.hasTimedOut()
 	}
-	parallel(r.opts.Jobs, len(jobs), func(i int) {
-		j := jobs[i]
-		var err error
-		switch {
-		case ctx.Err() != nil, j.hasTimedOut() && !hadTimedOut[j]:
-		case j.test == theBuild:
-			err = r.fillBuild(ctx, j.stageRun, j.combination)
-		default:
-			err = r.fillRun(ctx, j)
-		}
-		if err != nil && ctx.Err() == nil { // an interrupted job proves nothing
-			r.fail(machineFault{err})
-		}
-	})
+	var group errgroup.Group
+	group.SetLimit(r.opts.Jobs)
+	for _, j := range jobs {
+		group.Go(func() (err error) {
+			switch {
+			case ctx.Err() != nil, j.hasTimedOut() && !hadTimedOut[j]:
+			case j.test == theBuild:
+				err = r.fillBuild(ctx, j.stageRun, j.combination)
+			default:
+				err = r.fillRun(ctx, j)
+			}
+			if err != nil && ctx.Err() == nil { // an interrupted job proves nothing
+				r.fail(machineFault{err})
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // errors go to r.fail, which also stops the other stages
 }
 
 // report returns the results in course order.
 func (r *runner) report() *Report {
 	report := &Report{}
-	if r.opts.Untrusted && !CanConfine() {
+	if r.opts.Untrusted && !sandbox.CanConfine() {
 		report.Notices = append(report.Notices,
 			"this system can't confine tests (that requires Linux 5.19 with Landlock): the student's code could read "+
 				"and write your files, including hidden tests")
@@ -190,7 +202,7 @@ func (r *runner) report() *Report {
 		result := r.resultOf(s)
 		report.Stages = append(report.Stages, result)
 		report.Notices = append(report.Notices, result.Notices...)
-		if slices.ContainsFunc(result.Tests, func(t TestResult) bool { return t.Outcome == NotRun }) {
+		if result.IsCutShort() {
 			report.Interrupted = true
 		}
 		if slices.ContainsFunc(result.Tests, func(t TestResult) bool { return t.Unexplained }) && !r.opts.Debugging {
@@ -199,7 +211,7 @@ func (r *runner) report() *Report {
 				fmt.Sprintf("there was no time to check whether another stage caused the failures in %s", s.ID))
 		}
 	}
-	report.Notices = append(report.Notices, observerNotices()...)
+	report.Notices = append(report.Notices, sandbox.Notices()...)
 	return report
 }
 

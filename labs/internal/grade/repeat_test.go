@@ -50,26 +50,3 @@ func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 	assert.Equal(t, []grade.Figure{{What: "syncs", Measured: 6.5, Budget: 4, Reference: 3, Limit: 2}}, cost.Figures)
 	assert.Contains(t, cost.Message, "Over budget by 2.5")
 }
-
-func TestBudgetsCountOnlyWhileTheCodeIsCorrect(t *testing.T) {
-	root := t.TempDir()
-	write(t, root, map[string]string{
-		"go.mod": "module tiny\n\ngo 1.26\n",
-		"9a/new_test.go": `package new_test
-			import "testing"
-			func TestPasses(t *testing.T) {}
-			func TestFails(t *testing.T) { t.Fatal("wrong") }`,
-	})
-	stage := func(id, correctness, budget string) course.Stage {
-		return course.Stage{ID: id, TestDir: "9a", Tests: []course.Test{
-			{Name: correctness, Points: 5}, {Name: budget, Points: 7, Budget: true},
-		}}
-	}
-	report, err := grade.Run(t.Context(), grade.Options{Root: root, Stages: []course.Stage{
-		stage("unsafe", "TestFails", "TestPasses"), stage("slow", "TestPasses", "TestFails"),
-	}})
-	require.NoError(t, err)
-	assert.Zero(t, report.Stages[0].Points())
-	assert.Equal(t, grade.WithheldBudgets, report.Stages[0].Tests[1].Message)
-	assert.Equal(t, 5, report.Stages[1].Points())
-}

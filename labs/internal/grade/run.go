@@ -3,6 +3,7 @@
 package grade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +42,11 @@ func (r *runner) observe(e Event) {
 // fillRun runs a test and adds its result to the table. An error reports a machine fault.
 func (r *runner) fillRun(ctx context.Context, j job) error {
 	b := j.builds[j.combination]
-	result := r.runTest(ctx, j.stageRun, b, j.table.tests[j.test], j.isFirstRun())
+	test := j.table.tests[j.test]
+	result, isKnown := b.known[resultKey(test.Name, j.attempt)]
+	if !isKnown {
+		result = r.runTest(ctx, j.stageRun, b, test, j.isFirstRun())
+	}
 	if result.Outcome == NotRun {
 		return errors.New(result.Message)
 	}
@@ -110,6 +115,10 @@ func (r *runner) runOnce(ctx context.Context, s *stageRun, b *build, t course.Te
 		return TestResult{Outcome: NeverBegan, Message: "not run: the program hangs before any test begins"}
 	}
 
+	if messages, err := b.binary.create(ctx); messages != "" || err != nil {
+		return TestResult{Outcome: NotRun, Message: cmp.Or(err, errors.New(messages)).Error()}
+	}
+
 	opts := r.opts
 	if isShown {
 		r.observe(Event{Stage: s.ID, Started: t.Name})
@@ -138,12 +147,12 @@ func (r *runner) runOnce(ctx context.Context, s *stageRun, b *build, t course.Te
 		b.noteBeginning()
 	}
 	exec.output = place.withoutIdleGoroutines(exec.output)
-	stoppedByGrader := exec.cancelled || exec.timedOut || exec.memory > 0 || exec.processes > 0
+	stoppedByGrader := exec.Cancelled || exec.TimedOut || exec.Memory > 0 || exec.Processes > 0
 	return TestResult{
 		Outcome: v.outcome, Message: Printable(v.message), Unimplemented: v.stubs,
-		Output: Printable(exec.output), Duration: exec.duration, Delayed: exec.delayed, TestReplays: exec.replays,
+		Output: Printable(exec.output), Duration: exec.Duration, Delayed: exec.Delayed, TestReplays: exec.replays,
 		Traces: exec.traces, Figures: parseFigures(Printable(exec.output)), Printed: Printable(printsIn(exec.output)),
-		Killed: exec.signal != "" && !stoppedByGrader,
+		Killed: exec.Signal != "" && !stoppedByGrader,
 	}
 }
 
@@ -221,17 +230,3 @@ func (r *runner) identify(result *TestResult, s *stageRun, b *build, t course.Te
 }
 
 const binaryChanged = "the test binary was changed while it was being graded"
-
-// parallel calls do(0) through do(n-1), at most jobs at a time.
-func parallel(jobs, n int, do func(int)) {
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, jobs)
-	for i := range n {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			do(i)
-		})
-	}
-	wg.Wait()
-}

@@ -5,10 +5,7 @@ package grade
 import (
 	"errors"
 	"fmt"
-	"go/ast"
 	"go/parser"
-	"go/scanner"
-	"go/token"
 	"io/fs"
 	"maps"
 	"os"
@@ -18,6 +15,7 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/prune"
 )
@@ -98,10 +96,10 @@ func readPackage(root, dir string, withTests bool, changes overlay.Files) (*sour
 	for _, name := range names {
 		file := path.Join(dir, name)
 		switch {
-		case skippedByGo(name):
+		case gofile.IsSkipped(name):
 		case slices.Contains(foreignExtensions, path.Ext(name)):
 			pkg.foreign = append(pkg.foreign, file)
-		case isSource(name) || withTests && isTestFile(name):
+		case gofile.IsSource(name) || withTests && isTestFile(name):
 			content := changes[file]
 			if content == nil {
 				if content, err = os.ReadFile(filepath.Join(root, filepath.FromSlash(file))); err != nil {
@@ -117,15 +115,24 @@ func readPackage(root, dir string, withTests bool, changes overlay.Files) (*sour
 // add records a Go file and as many of its imports as can be parsed.
 func (pkg *sourcePackage) add(name string, content []byte) {
 	pkg.files[name] = content
-	file, err := parse(name, content, parser.ImportsOnly)
+	file, err := gofile.Parse(name, content, parser.ImportsOnly)
 	if pkg.err == nil {
 		pkg.err = err
 	}
 	for _, spec := range file.Imports {
-		if imported := importPath(spec); pkg.imports[imported] == "" {
+		if imported := gofile.ImportPath(spec); pkg.imports[imported] == "" {
 			pkg.imports[imported] = name
 		}
 	}
+}
+
+// version returns a hash of the program's Go files.
+func (p *program) version() string {
+	code := overlay.Files{}
+	for _, pkg := range p.packages {
+		maps.Copy(code, pkg.files)
+	}
+	return code.Version()
 }
 
 // dirOf returns the directory of an imported package. ok is false if it is not in the module.
@@ -162,11 +169,14 @@ func (p *program) reachable(from ...string) []string {
 }
 
 // prunedFor returns the changes that remove the test code which some tests in testDir don't need.
-// Test code is what imports package testing, directly or not, which the code under test can't. The
+// Test code is what imports package testing, directly or not, apart from the code under test. The
 // part of it that imports no exercise is left alone, because an edit doesn't recompile it.
 func (p *program) prunedFor(testDir string, tests []course.Test, hasExercises map[string]bool) (overlay.Files, error) {
 	isExercise := func(dir string) bool { return hasExercises[dir] }
-	importsTesting := func(dir string) bool { return p.packages[dir].imports["testing"] != "" }
+	underTest := p.reachable(filter(p.reachable(testDir), isExercise)...)
+	importsTesting := func(dir string) bool {
+		return p.packages[dir].imports["testing"] != "" && !slices.Contains(underTest, dir)
+	}
 	packages := map[string]overlay.Files{}
 	for dir, pkg := range p.packages {
 		below := p.reachable(dir)
@@ -181,13 +191,13 @@ func (p *program) prunedFor(testDir string, tests []course.Test, hasExercises ma
 	return prune.Unreachable(packages, path.Join(p.module, testDir), names)
 }
 
-// parse returns as much of a file's syntax tree as can be parsed, and the first syntax error. Later
-// errors are usually caused by the first.
-func parse(name string, content []byte, mode parser.Mode) (*ast.File, error) {
-	// ParseFile returns nil only if it can't read the source, and here the source is in memory.
-	file, err := parser.ParseFile(token.NewFileSet(), name, string(content), mode|parser.SkipObjectResolution)
-	if list, ok := errors.AsType[scanner.ErrorList](err); ok {
-		err = fmt.Errorf("%s: syntax error: %s", list[0].Pos, list[0].Msg)
+// StageDirs returns the directories of the packages in which students implement functions.
+func StageDirs(table []course.Stage) map[string]bool {
+	dirs := map[string]bool{}
+	for _, s := range table {
+		for _, file := range s.Files() {
+			dirs[path.Dir(file)] = true
+		}
 	}
-	return file, err
+	return dirs
 }

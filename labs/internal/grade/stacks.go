@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"tinykv/labs/internal/gofile"
 )
 
 var (
@@ -43,7 +45,7 @@ func (p place) whereItWas(e execution) string {
 	slices.SortStableFunc(goroutines, func(a, b string) int { return rank(a) - rank(b) })
 
 	inStage := func(file string) bool { return p.own[file] }
-	inExercises := func(file string) bool { return p.own[file] || isSource(file) && p.dirs[path.Dir(file)] }
+	inExercises := func(file string) bool { return p.own[file] || gofile.IsSource(file) && p.dirs[path.Dir(file)] }
 	for _, mustHave := range []func(string) bool{inStage, inExercises} {
 		for _, goroutine := range goroutines {
 			if len(p.frames(goroutine, mustHave)) > 0 {

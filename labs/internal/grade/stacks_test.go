@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"tinykv/labs/internal/sandbox"
 )
 
 // Goroutines from a stopped process.
@@ -33,7 +35,8 @@ tinykv/kv/engine/badger.Open(...)
 // stopped returns the execution of a test that timed out with the given goroutines.
 func stopped(goroutines ...string) execution {
 	return execution{
-		transcript: transcript{test: "TestX", began: true}, timedOut: true, limit: time.Second, used: time.Second,
+		transcript: transcript{test: "TestX", began: true}, limit: time.Second,
+		Result: sandbox.Result{TimedOut: true, Used: time.Second},
 		output: "printed\n" + quitHeader + "\nPC=0x48 m=0\n\n" + strings.Join(goroutines, "\n\n"),
 	}
 }

@@ -219,7 +219,7 @@ func (s *stageRun) notices(v verdict) (notices []string) {
 			"it %s with the reference's. A bug in a later stage may therefore cost it points.", s.ID, v.trouble))
 	}
 	if b := s.buildOf(combination{fallback: v.fallback}); b.program != nil {
-		notices = append(notices, notice("stage "+s.ID+" was tested without "+brokenCode, b.program.LeftOut())...)
+		notices = append(notices, Notice("stage "+s.ID+" was tested without "+brokenCode, b.program.LeftOut())...)
 	}
 	return notices
 }

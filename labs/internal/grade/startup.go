@@ -25,7 +25,7 @@ var initFrame = regexp.MustCompile(`(?m)^\S+\.init(?:\.\d+)?\(\)\n\t(.+\.go:\d+)
 // limits as a test. It is a [combine.Compiler], whose messages may also point at an initializer.
 func (r *runner) start(ctx context.Context, p *combine.Program, dirs []string) (messages string, err error) {
 	module := modulePath(r.opts.Root)
-	hasExercises := stageDirs(r.opts.Table)
+	hasExercises := StageDirs(r.opts.Table)
 	source := "package main\n"
 	for _, dir := range dirs {
 		if hasExercises[dir] {
@@ -40,11 +40,11 @@ func (r *runner) start(ctx context.Context, p *combine.Program, dirs []string) (
 
 	e := execute(ctx, &binary{path: out}, course.Test{}, r.opts.StartTimeout, r.opts)
 	switch m := initFrame.FindStringSubmatch(e.output); {
-	case e.startErr != nil:
-		return "", Explain(e.startErr)
-	case e.exit == 0 && !e.timedOut:
+	case e.Err != nil:
+		return "", Explain(e.Err)
+	case e.Exit == 0 && !e.TimedOut:
 		return "", nil
-	case m != nil && !e.busy:
+	case m != nil && !e.Busy:
 		return strings.TrimPrefix(m[1], module+"/") + ": the program doesn't get past this initializer", nil
 	}
 	return "the program ends before its main function begins", nil

@@ -53,17 +53,16 @@ var (
 	}
 )
 
-// layOut writes the tree in testdata/tree.txtar to a directory.
-func layOut(t testing.TB, dir string) {
+// layOut writes the tree in testdata/NAME.txtar to a directory, and returns the directory.
+func layOut(t *testing.T, name, dir string) string {
 	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")
-	archive, err := txtar.ParseFile("testdata/tree.txtar")
+	archive, err := txtar.ParseFile("testdata/" + name + ".txtar")
 	require.NoError(t, err)
 	for _, f := range archive.Files {
-		path := filepath.Join(dir, filepath.FromSlash(f.Name))
-		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
-		require.NoError(t, os.WriteFile(path, f.Data, 0o644))
+		write(t, dir, map[string]string{f.Name: string(f.Data)})
 	}
+	return dir
 }
 
 // shared holds the state for sharedRun, which grades all four stages once. root is the tree's

@@ -4,6 +4,7 @@ package overlay
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -77,6 +78,15 @@ func (f Files) Under(dir string) Files {
 		}
 	}
 	return under
+}
+
+// Version returns a hash of the paths and contents.
+func (f Files) Version() string {
+	h := sha256.New()
+	for _, p := range f.Paths() {
+		fmt.Fprintf(h, "%s %x\n", p, sha256.Sum256(f[p]))
+	}
+	return fmt.Sprintf("%x", h.Sum(nil))
 }
 
 // WriteTo writes the files under dir and removes deleted ones. It is an error if a path escapes

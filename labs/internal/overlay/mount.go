@@ -26,24 +26,12 @@ type Mounted struct {
 // with them. An overlay refers to files by absolute path, so run the go command in root, and don't
 // access root through another path, such as a symbolic link.
 func Mount(root string, changes Files) (*Mounted, error) {
-	dir, err := os.MkdirTemp("", "labs-overlay-")
-	if err != nil {
-		return nil, fmt.Errorf("mount an overlay: %w", err)
-	}
-	m, err := MountIn(dir, root, changes)
-	if err != nil {
-		os.RemoveAll(dir)
-	}
-	return m, err
-}
-
-// MountIn is like Mount, but uses the given directory, deleting its contents first.
-func MountIn(dir, root string, changes Files) (*Mounted, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
 		return nil, fmt.Errorf("mount an overlay: %w", err)
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	dir, err := os.MkdirTemp("", "labs-overlay-")
+	if err != nil {
 		return nil, fmt.Errorf("mount an overlay: %w", err)
 	}
 
@@ -58,6 +46,7 @@ func MountIn(dir, root string, changes Files) (*Mounted, error) {
 
 	inTree := func(p string) string { return filepath.Join("tree", filepath.FromSlash(p)) }
 	if err := write(m.JSON, dir, root, changes, inTree); err != nil {
+		m.Close()
 		return nil, fmt.Errorf("mount an overlay: %w", err)
 	}
 	return m, nil

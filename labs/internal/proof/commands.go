@@ -71,7 +71,7 @@ func (p *prover) solve(dir string, s course.Stage) string {
 	if err != nil {
 		return err.Error()
 	}
-	if _, err := solution.Write(); err != nil {
+	if _, err := tree.Rewrite(solution, s.ID); err != nil {
 		return err.Error()
 	}
 	return ""

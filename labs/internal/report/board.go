@@ -3,6 +3,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -33,12 +34,16 @@ type Line struct {
 func Lines(r *grade.Report) []Line {
 	var lines []Line
 	for _, s := range r.Stages {
-		lines = append(lines, Line{
-			Stage: s.Stage.ID, Title: s.Stage.Title, Bonus: s.Stage.Bonus, Points: s.Points(), MaxPoints: s.MaxPoints(),
-			Passed: s.PassedTests(), Tests: len(s.Tests), Duration: s.Duration(), State: state(s),
-		})
+		lines = append(lines, lineOf(s))
 	}
 	return lines
+}
+
+func lineOf(s grade.StageResult) Line {
+	return Line{
+		Stage: s.Stage.ID, Title: s.Stage.Title, Bonus: s.Stage.Bonus, Points: s.Points(), MaxPoints: s.MaxPoints(),
+		Passed: s.PassedTests(), Tests: len(s.Tests), Duration: s.Duration(), State: state(s),
+	}
 }
 
 // state returns the text for Line.State.
@@ -265,18 +270,16 @@ func overview(w io.Writer, r *grade.Report) error {
 			b.WriteString(leftoverPanic(s))
 		}
 	}
-	if _, err := io.WriteString(w, b.String()); err != nil {
-		return err
-	}
-	if err := budgetBoard(w, r, screen.Columns(w)); err != nil {
-		return err
-	}
+	_, err := io.WriteString(w, b.String())
+	err = cmp.Or(err, budgetBoard(w, r, screen.Columns(w)))
 	if len(r.Stages) > 1 {
-		if err := Board(w, Lines(r)); err != nil {
-			return err
-		}
+		err = cmp.Or(err, Board(w, Lines(r)))
 	}
-	return notes(w, r.Notices)
+	for _, notice := range r.Notices {
+		fmt.Fprintln(w) // if this fails, so does Note
+		err = cmp.Or(err, Note(w, notice))
+	}
+	return err
 }
 
 // reasons returns the paragraphs that explain why points are kept or withheld.
@@ -339,17 +342,4 @@ func leftoverPanic(s grade.StageResult) string {
 	}
 	return fmt.Sprintf("  All %s tests pass, but your code still has a stub's panic. Remove or\n"+
 		"  reword it: until then, make play and later stages use the reference's %[1]s.\n", s.Stage.ID)
-}
-
-// notes writes notices, each preceded by a blank line.
-func notes(w io.Writer, all []string) error {
-	for _, notice := range all {
-		if _, err := fmt.Fprintln(w); err != nil {
-			return err
-		}
-		if err := Note(w, notice); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -23,43 +23,24 @@ func seeded(name, headline string, steps int) grade.TestResult {
 	return result
 }
 
-func mostTelling(results ...grade.TestResult) string { return report.MostTelling(results).Test }
-
-func TestEarlierTestIsShownBeforeALaterOneThatSummarizesItsSteps(t *testing.T) {
-	assert.Equal(t, "TestBasic", mostTelling(
-		handWritten("TestBasic", "INV-2cb.4 is broken: a rule", 30),
-		handWritten("TestCorner", "INV-2cb.5 is broken: a rule", 9)))
-}
-
-func TestHandWrittenTestIsShownBeforeAShorterSeededOne(t *testing.T) {
-	assert.Equal(t, "TestBasic", mostTelling(
-		handWritten("TestBasic", "INV-2cc.11 is broken: a rule", 30),
-		seeded("TestGenerated", "INV-2cc.9 is broken: a rule", 9)))
-}
-
-func TestShortestSeededFailureChoosesAmongCitedRules(t *testing.T) {
-	assert.Equal(t, "TestAnswers", mostTelling(
-		handWritten("TestLimit", "INV-2bb.4 is broken: a rule", 30),
-		handWritten("TestAnswers", "INV-2bb.5 is broken: a rule", 30),
-		seeded("TestUnderFaults", "INV-2bb.4 is broken: a rule", 40),
-		seeded("TestGenerated", "INV-2bb.5 is broken: a rule", 9)))
-}
-
-func TestInterruptedTestGivesWayToAShorterCounterexample(t *testing.T) {
-	assert.Equal(t, "TestGenerated", mostTelling(
-		handWritten("TestBasic", "The stores are never idle.", 30),
-		seeded("TestGenerated", "INV-2ba.6 is broken: a rule", 9)))
-}
-
-func TestInterruptionOfMostTestsIsShownBeforeACornerCase(t *testing.T) {
-	assert.Equal(t, "TestIdle", mostTelling(
-		handWritten("TestIdle", "The node is never idle.", 30),
-		handWritten("TestSnapshot", "INV-2ac.2 is broken: a rule", 9),
-		handWritten("TestEntries", "The node is never idle.", 20)))
-}
-
-func TestRareInterruptionGivesWayToACitedRule(t *testing.T) {
-	assert.Equal(t, "TestSnapshot", mostTelling(
-		handWritten("TestIdle", "The node is never idle.", 9),
-		handWritten("TestSnapshot", "INV-2ac.2 is broken: a rule", 30)))
+func TestMostTellingFailure(t *testing.T) {
+	const shown, other, idle = "TestShown", "TestOther", "The node is never idle."
+	const rule4, rule5 = "INV-2cb.4 is broken: a rule", "INV-2cb.5 is broken: a rule"
+	for name, results := range map[string][]grade.TestResult{
+		"an earlier test, before a later one that summarizes its steps": {
+			handWritten(shown, rule4, 30), handWritten(other, rule5, 9),
+		},
+		"a hand-written test, before a shorter seeded one": {handWritten(shown, rule4, 30), seeded(other, rule5, 9)},
+		"the rule that the shortest seeded failure cites": {
+			handWritten(other, rule4, 30), handWritten(shown, rule5, 30),
+			seeded(other, rule4, 40), seeded(other, rule5, 9),
+		},
+		"a counterexample, before an interrupted test": {handWritten(other, idle, 30), seeded(shown, rule4, 9)},
+		"the interruption of most tests, before a corner case": {
+			handWritten(shown, idle, 30), handWritten(other, rule4, 9), handWritten(other, idle, 20),
+		},
+		"a cited rule, before a rare interruption": {handWritten(other, idle, 9), handWritten(shown, rule4, 30)},
+	} {
+		assert.Equal(t, shown, report.MostTelling(results).Test, name)
+	}
 }

@@ -13,6 +13,9 @@ import (
 )
 
 const (
+	// feedbackFailures is how many of a stage's failures are shown in full. One mistake often makes
+	// dozens of tests fail.
+	feedbackFailures = 2
 	// feedbackLines limits each failure's message. The replay command shows the rest.
 	feedbackLines = 40
 	// feedbackColumns is the width for prose. Replay commands stay whole, so that they can be
@@ -33,13 +36,16 @@ func Feedback(w io.Writer, r *grade.Report) error {
 		visible := &grade.Report{
 			Stages: slices.DeleteFunc(slices.Clone(r.Stages), func(s grade.StageResult) bool { return s.Hidden }),
 		}
-		fmt.Fprintf(&b, "The tests in your workspace give you %d of %d points.\n\n",
+		fmt.Fprintf(&b, "Your submission earns %d of %d points in these stages.\n\n",
 			visible.Points(), visible.MaxPoints())
 		for _, s := range visible.Stages {
 			fmt.Fprintf(&b, "  %-4s %3d/%d  %s\n", s.Stage.ID, s.Points(), s.MaxPoints(), s.Stage.Title)
 		}
 		if slices.Contains(r.Notices, grade.OtherVersion) { // the student may have to act on this one
 			b.WriteString(screen.Fit("\nNote: "+grade.OtherVersion+".\n", feedbackColumns))
+		}
+		if slices.ContainsFunc(visible.Stages, grade.StageResult.IsCutShort) {
+			b.WriteString("\nNote: grading reached its time limit. Tests that did not run earned nothing.\n")
 		}
 		for _, s := range visible.Stages {
 			stageFeedback(&b, s)
@@ -68,15 +74,32 @@ func stageFeedback(b *strings.Builder, s grade.StageResult) {
 	if s.BuildError != "" {
 		section("The stage does not compile:", s.BuildError+"\nagain: make project"+s.Stage.ID)
 	}
-	for _, t := range s.Tests {
+	rest := slices.DeleteFunc(slices.Clone(s.Tests), func(t grade.TestResult) bool {
 		isExplained := t.Outcome == grade.NotImplemented && hasStubs(s) ||
 			t.Outcome == grade.NotBuilt && t.Blame.Stage == "" && !strings.HasPrefix(t.Message, grade.FailsAlone)
-		if isExplained || t.Outcome == grade.Passed && !t.Withheld {
-			continue
-		}
+		return isExplained || t.Outcome == grade.Passed && !t.Withheld
+	})
+	for range min(feedbackFailures, len(rest)) {
+		t := MostTelling(rest)
+		rest = slices.DeleteFunc(rest, func(other grade.TestResult) bool { return other.Test == t.Test })
 		text := fit(Shorten(explained(t), feedbackLines))
 		t.PlainReplay = "" // it would work only in the grader's tree
 		printReplays(t, func(label, command string) { text += "\n" + label + " " + command })
-		section(fmt.Sprintf("%s: %s, %d of %d points", t.Test, t.Outcome, t.Points, t.MaxPoints), text)
+		section(headingOf(t), text)
 	}
+	var list []string
+	for _, t := range rest {
+		list = append(list, headingOf(t))
+	}
+	if len(list) > 0 {
+		section("To see one of the others: "+s.Stage.Command("NAME"), strings.Join(list, "\n"))
+	}
+}
+
+func headingOf(t grade.TestResult) string {
+	outcome := string(t.Outcome)
+	if isBlamed(t) {
+		outcome += " because of " + t.Blame.Stage
+	}
+	return fmt.Sprintf("%s: %s, %d of %d points", t.Test, outcome, t.Points, t.MaxPoints)
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -23,4 +24,17 @@ func TestFeedbackWrapsProseButNotCommands(t *testing.T) {
 	for line := range strings.SplitSeq(strings.Replace(text.String(), command, "", 1), "\n") {
 		assert.LessOrEqual(t, len(line), feedbackColumns, line)
 	}
+}
+
+func TestFeedbackShowsAFewFailuresAndListsTheRest(t *testing.T) {
+	var stage grade.StageResult
+	for i := range 30 {
+		stage.Tests = append(stage.Tests, grade.TestResult{
+			Test: fmt.Sprint("Test", i), Outcome: grade.Failed, Message: "wrong byte" + strings.Repeat("\nstep", 12),
+		})
+	}
+	var text strings.Builder
+	require.NoError(t, Feedback(&text, &grade.Report{Stages: []grade.StageResult{stage}}))
+	assert.Equal(t, feedbackFailures, strings.Count(text.String(), "wrong byte"))
+	assert.Equal(t, 30, strings.Count(text.String(), ": failed, 0 of 0 points"))
 }

@@ -56,6 +56,10 @@ func Gradescope(w io.Writer, r *grade.Report) error {
 		Tests:            []gradescopeTest{},
 	}
 	for i, s := range r.Stages {
+		visibility := "visible"
+		if s.Hidden {
+			visibility = "hidden"
+		}
 		for j, t := range s.Tests {
 			out.Tests = append(out.Tests, gradescopeTest{
 				Name:         s.Stage.ID + " " + t.Test,
@@ -66,7 +70,7 @@ func Gradescope(w io.Writer, r *grade.Report) error {
 				Status:       gradescopeStatus(t),
 				Output:       gradescopeTestOutput(t),
 				OutputFormat: "text",
-				Visibility:   gradescopeVisibility(s),
+				Visibility:   visibility,
 				Tags:         []string{s.Stage.ID, string(t.Outcome)},
 			})
 		}
@@ -79,13 +83,6 @@ func gradescopeStatus(t grade.TestResult) string {
 		return "passed"
 	}
 	return "failed"
-}
-
-func gradescopeVisibility(s grade.StageResult) string {
-	if s.Hidden {
-		return "hidden"
-	}
-	return "visible"
 }
 
 // gradescopeOutput returns the text above the tests. Most notices are only for instructors.

@@ -177,13 +177,12 @@ const EditedSince = "edited since"
 func (l *Last) Lines(stages []course.Stage, sources func(course.Stage, grade.Fallback) string) []Line {
 	var lines []Line
 	for _, s := range stages {
-		line := Line{Stage: s.ID, Title: s.Title, Bonus: s.Bonus, MaxPoints: s.Points(), Tests: len(s.Tests)}
-
 		// Build a StageResult from the stored results so they can be described like a run's.
 		result := grade.StageResult{Stage: s}
 		current := map[grade.Fallback]string{} // the fingerprints, which are slow to compute
-		known := 0                             // number of tests with a stored result
-		stale := false                         // the sources have changed since one of these results
+		note := ""
+		known := 0     // number of tests with a stored result
+		stale := false // the sources have changed since one of these results
 		for _, t := range s.Tests {
 			r, ok := l.Tests[s.ID][t.Name]
 			test := grade.TestResult{Outcome: grade.NotRun, MaxPoints: t.Points, Budget: t.Budget}
@@ -201,7 +200,7 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage, grade.Fal
 			}
 			test.Outcome = r.Outcome
 			if l.passedSince(r.AtFault, r.At) { // only another run can tell whether that mistake remains
-				line.Note = r.AtFault + " passed since"
+				note = r.AtFault + " passed since"
 			} else {
 				test.Blame.Stage = r.AtFault
 			}
@@ -210,10 +209,8 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage, grade.Fal
 		}
 		result.WithholdBudgets() // the results may come from several runs
 
-		line.Points = result.Points()
-		line.Passed = result.PassedTests()
-		line.State = state(result)
-		line.Duration = result.Duration()
+		line := lineOf(result)
+		line.Note = note
 		switch {
 		case known == 0:
 			line.State = notRunYet

@@ -3,11 +3,9 @@
 package report_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
@@ -66,9 +64,7 @@ func TestStubsPanicThatNoTestReachesIsExplained(t *testing.T) {
 		for _, name := range passed {
 			s.Tests = append(s.Tests, grade.TestResult{Test: name, Outcome: grade.Passed})
 		}
-		var out strings.Builder
-		require.NoError(t, report.Summary(&out, &grade.Report{Stages: []grade.StageResult{s}}))
-		return out.String()
+		return text(t, report.Summary, &grade.Report{Stages: []grade.StageResult{s}})
 	}
 	assert.Contains(t, summary("TestPut", "TestGet", "TestScan"), "still has a stub's panic")
 	assert.NotContains(t, summary("TestPut"), "panic", "the other tests may need the stubs")

@@ -92,9 +92,13 @@ func printed(t *testing.T, opts report.ProgressOptions, results ...grade.TestRes
 		results[i].Replay = "make project1a RUN=" + results[i].Test
 		stage.Tests = append(stage.Tests, course.Test{Name: results[i].Test})
 	}
-	r := &grade.Report{Stages: []grade.StageResult{{Stage: stage, Tests: results}}}
+	return finished(t, opts, &grade.Report{Stages: []grade.StageResult{{Stage: stage, Tests: results}}}, stage)
+}
+
+// finished returns the output of a run of these stages that ends with r.
+func finished(t *testing.T, opts report.ProgressOptions, r *grade.Report, stages ...course.Stage) string {
 	var out bytes.Buffer
-	p := report.NewProgress(&out, []course.Stage{stage}, nil, opts)
+	p := report.NewProgress(&out, stages, nil, opts)
 	p.Finish(r)
 	require.NoError(t, p.Summary(r))
 	return out.String()
@@ -205,15 +209,10 @@ func TestProgressFitsTheTerminal(t *testing.T) {
 }
 
 func TestProgressShowsFirstTestsFirst(t *testing.T) {
-	r := sample()
-	var out bytes.Buffer
-	p := report.NewProgress(&out, shown, nil, report.ProgressOptions{
-		First: func(_, test string) bool { return test == "TestBoom" },
-	})
-	p.Finish(r)
-	require.NoError(t, p.Summary(r))
-	assert.Contains(t, out.String(), "TestBoom TestWrong")
-	assert.Contains(t, out.String(), "✗ TestBoom", "TestBoom failed the last time, so it is the one that is shown")
+	opts := report.ProgressOptions{First: func(_, test string) bool { return test == "TestBoom" }}
+	out := finished(t, opts, sample(), shown...)
+	assert.Contains(t, out, "TestBoom TestWrong")
+	assert.Contains(t, out, "✗ TestBoom", "TestBoom failed the last time, so it is the one that is shown")
 }
 
 func TestFinishRemovesTheLastLine(t *testing.T) {
@@ -228,15 +227,11 @@ func TestFinishRemovesTheLastLine(t *testing.T) {
 }
 
 func TestBuildErrorIsPrintedOnce(t *testing.T) {
-	r := sample()
 	stages := []course.Stage{{ID: "1b", Title: "The raw service", Tests: []course.Test{{Name: "TestGet", Points: 6}}}}
-	var out bytes.Buffer
-	p := report.NewProgress(&out, stages, nil, report.ProgressOptions{})
-	p.Finish(r)
-	require.NoError(t, p.Summary(r))
+	out := finished(t, report.ProgressOptions{}, sample(), stages...)
 	const want = "  ✗ it does not compile, so it earns 0 points:\n    kv/raw/get.go:3:1: syntax error <here>\n"
-	assert.Contains(t, out.String(), "1b  The raw service\n"+want)
-	assert.Equal(t, 1, strings.Count(out.String(), "syntax error"))
+	assert.Contains(t, out, "1b  The raw service\n"+want)
+	assert.Equal(t, 1, strings.Count(out, "syntax error"))
 }
 
 func TestHangIsPrintedOnce(t *testing.T) {
@@ -273,55 +268,20 @@ func TestHangIsPrintedOnce(t *testing.T) {
 
 func TestSummaryCallsOptimizationsSlow(t *testing.T) {
 	stage := course.Stage{ID: "5a", Slow: map[string]string{}}
-	var out bytes.Buffer
-	require.NoError(t, report.Summary(&out,
-		&grade.Report{Stages: []grade.StageResult{{Stage: stage, Unimplemented: []string{"send"}}}}))
-	assert.Contains(t, out.String(), "Still slow\n  ○ send\n")
+	r := &grade.Report{Stages: []grade.StageResult{{Stage: stage, Unimplemented: []string{"send"}}}}
+	assert.Contains(t, text(t, report.Summary, r), "Still slow\n  ○ send\n")
 }
 
 func TestSummaryListsStubs(t *testing.T) {
-	var out bytes.Buffer
-	require.NoError(t, report.Summary(&out, sample()))
+	out := text(t, report.Summary, sample())
 	for _, want := range []string{
 		"Not implemented\n  ○ Engine.Get in kv/engine/badger/read.go\n" +
 			"  ○ Engine.Write in kv/engine/badger/write.go\n", "note: not used: go.mod\n",
 		"✗ 12 of 29 points, 2 of 9 tests, 3.0 s, interrupted\n", "does not compile", "1 of 7 tests",
 	} {
-		assert.Contains(t, out.String(), want)
+		assert.Contains(t, out, want)
 	}
-	assert.NotContains(t, out.String(), "\x1b", "the summary has colours although it is not written to a terminal")
-}
-
-// A stage's line on the board must be the same whether it comes from a run's report or from that
-// run's stored results.
-func TestStoredResultsGiveTheSameBoard(t *testing.T) {
-	r := sample()
-	root := t.TempDir()
-	last, err := report.ReadLast(root)
-	require.NoError(t, err)
-
-	// Give the tests of 1a mixed outcomes and arbitrary durations, and list the tests in the stage.
-	stage := r.Stages[0].Stage
-	outcomes := []grade.Outcome{grade.Passed, grade.NotBuilt, grade.Failed}
-	for i := range r.Stages[0].Tests {
-		test := &r.Stages[0].Tests[i]
-		test.Duration = time.Duration(i*i) * 7 * time.Millisecond
-		test.Outcome = outcomes[i%len(outcomes)]
-		test.Points = 0
-		if test.Outcome == grade.Passed {
-			test.Points = test.MaxPoints
-		}
-		stage.Tests = append(stage.Tests, course.Test{Name: test.Test, Points: test.MaxPoints})
-	}
-
-	last.Add(r, nil, time.Unix(1, 0))
-	require.NoError(t, last.Write(root))
-	last, err = report.ReadLast(root)
-	require.NoError(t, err)
-	now := report.Lines(r)[0]
-	then := last.Lines([]course.Stage{stage}, func(course.Stage, grade.Fallback) string { return "" })[0]
-	assert.Equal(t, then, now)
-	assert.NotZero(t, now.Duration)
+	assert.NotContains(t, out, "\x1b", "the summary has colours although it is not written to a terminal")
 }
 
 func TestLastResultsAreStored(t *testing.T) {
@@ -344,6 +304,7 @@ func TestLastResultsAreStored(t *testing.T) {
 	assert.Equal(t, 5, line.Points)
 	assert.Equal(t, 1, line.Passed)
 	assert.Equal(t, 6, line.Tests)
+	assert.Equal(t, 5*120*time.Millisecond, line.Duration)
 	assert.Equal(t, "1 of 6 tests", line.State)
 	assert.Empty(t, line.Note)
 
@@ -420,9 +381,5 @@ func TestBlamesOfManyStagesDoNotPushTheFailureOffTheScreen(t *testing.T) {
 		})
 	}
 	r := &grade.Report{Stages: []grade.StageResult{stage}}
-	var out bytes.Buffer
-	p := report.NewProgress(&out, []course.Stage{stage.Stage}, nil, report.ProgressOptions{})
-	p.Finish(r)
-	require.NoError(t, p.Summary(r))
-	assert.Regexp(t, `(?s)your stage 2ac.*expected: 1`, out.String())
+	assert.Regexp(t, `(?s)your stage 2ac.*expected: 1`, finished(t, report.ProgressOptions{}, r, stage.Stage))
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -76,18 +77,18 @@ func sample() *grade.Report {
 	}
 }
 
-// schema compiles one of report.Schemas.
-func schema(t *testing.T, name string) *jsonschema.Schema {
+// validate checks a document against one of report.Schemas.
+func validate(t *testing.T, name, doc string) error {
 	t.Helper()
 	data, err := report.Schemas.ReadFile("schema/" + name)
 	require.NoError(t, err)
-	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(data))
+	schema, err := jsonschema.UnmarshalJSON(bytes.NewReader(data))
 	require.NoError(t, err)
 	c := jsonschema.NewCompiler()
-	require.NoError(t, c.AddResource("tinykv:labs/"+name, doc))
-	s, err := c.Compile("tinykv:labs/" + name)
+	require.NoError(t, c.AddResource("tinykv:labs/"+name, schema))
+	value, err := jsonschema.UnmarshalJSON(strings.NewReader(doc))
 	require.NoError(t, err)
-	return s
+	return c.MustCompile("tinykv:labs/" + name).Validate(value)
 }
 
 // text returns the report in the format that write produces.
@@ -99,7 +100,6 @@ func text(t *testing.T, write func(io.Writer, *grade.Report) error, r *grade.Rep
 }
 
 func TestJSONMatchesItsSchema(t *testing.T) {
-	empty := &grade.Report{}
 	for _, c := range []struct {
 		schema, required string // the schema's file name, and a field that it requires
 		write            func(io.Writer, *grade.Report) error
@@ -107,88 +107,31 @@ func TestJSONMatchesItsSchema(t *testing.T) {
 		{"report.schema.json", `"outcome"`, report.JSON},
 		{"gradescope.schema.json", `"visibility"`, report.Gradescope},
 	} {
-		s := schema(t, c.schema)
-		for _, r := range []*grade.Report{sample(), empty} {
-			doc := text(t, c.write, r)
-			value, err := jsonschema.UnmarshalJSON(strings.NewReader(doc))
-			if err == nil {
-				err = s.Validate(value)
-			}
-			assert.NoError(t, err, c.schema)
-		}
+		assert.NoError(t, validate(t, c.schema, text(t, c.write, sample())))
+		assert.NoError(t, validate(t, c.schema, text(t, c.write, &grade.Report{})))
 
 		// The schema must reject a document with a renamed field.
 		broken := strings.Replace(text(t, c.write, sample()), c.required, `"renamed"`, 1)
-		value, err := jsonschema.UnmarshalJSON(strings.NewReader(broken))
-		require.NoError(t, err, c.schema)
-		assert.Error(t, s.Validate(value), c.schema)
+		assert.Error(t, validate(t, c.schema, broken), c.schema)
 	}
 }
 
-// junit is the subset of the JUnit format that CI systems support.
-type junit struct {
-	Tests    int `xml:"tests,attr"`
-	Failures int `xml:"failures,attr"`
-	Errors   int `xml:"errors,attr"`
-	Skipped  int `xml:"skipped,attr"`
-	Suites   []struct {
-		Name       string     `xml:"name,attr"`
-		Properties []property `xml:"properties>property"`
-		Cases      []struct {
-			Name       string     `xml:"name,attr"`
-			Properties []property `xml:"properties>property"`
-			Failure    *problem   `xml:"failure"`
-			Error      *problem   `xml:"error"`
-			Skipped    *problem   `xml:"skipped"`
-		} `xml:"testcase"`
-	} `xml:"testsuite"`
-}
-
-type property struct {
-	Name  string `xml:"name,attr"`
-	Value string `xml:"value,attr"`
-}
-
-type problem struct {
-	Message string `xml:"message,attr"`
-	Type    string `xml:"type,attr"`
-}
-
-// junitNames maps each element to its allowed parents and attributes. The parent "" is the
-// document.
-var junitNames = map[string]struct {
-	parents    []string
-	attributes []string
-}{
-	"testsuites": {[]string{""}, []string{"tests", "failures", "errors", "skipped", "time"}},
-	"testsuite":  {[]string{"testsuites"}, []string{"name", "tests", "failures", "errors", "skipped", "time"}},
-	"properties": {[]string{"testsuite", "testcase"}, nil},
-	"property":   {[]string{"properties"}, []string{"name", "value"}},
-	"testcase":   {[]string{"testsuite"}, []string{"classname", "name", "time"}},
-	"failure":    {[]string{"testcase"}, []string{"message", "type"}},
-	"error":      {[]string{"testcase"}, []string{"message", "type"}},
-	"skipped":    {[]string{"testcase"}, []string{"message"}},
-	"system-out": {[]string{"testcase", "testsuite"}, nil},
-}
-
-// checkJUnitNames checks that the document has only the elements and attributes in junitNames.
-func checkJUnitNames(t *testing.T, doc string) {
-	t.Helper()
-	d := xml.NewDecoder(strings.NewReader(doc))
+// junitShape returns the elements and attributes of a JUnit document, as in "testcase/failure" and
+// "failure@type".
+func junitShape(t *testing.T, doc string) []string {
+	var shape []string
 	open := []string{""} // stack of enclosing elements
-	for {
+	for d := xml.NewDecoder(strings.NewReader(doc)); ; {
 		token, err := d.Token()
 		if errors.Is(err, io.EOF) {
-			return
+			return slices.Compact(slices.Sorted(slices.Values(shape)))
 		}
 		require.NoError(t, err)
 		switch e := token.(type) {
 		case xml.StartElement:
-			rule, known := junitNames[e.Name.Local]
-			require.True(t, known, "element %s", e.Name.Local)
-			assert.Contains(t, rule.parents, open[len(open)-1], "element %s", e.Name.Local)
+			shape = append(shape, open[len(open)-1]+"/"+e.Name.Local)
 			for _, a := range e.Attr {
-				assert.Contains(t, rule.attributes, a.Name.Local)
+				shape = append(shape, e.Name.Local+"@"+a.Name.Local)
 			}
 			open = append(open, e.Name.Local)
 		case xml.EndElement:
@@ -197,141 +140,68 @@ func checkJUnitNames(t *testing.T, doc string) {
 	}
 }
 
+// knownJUnit is the subset of the JUnit format that CI systems support.
+var knownJUnit = strings.Fields(`
+	/testsuites testsuites@tests testsuites@failures testsuites@errors testsuites@skipped testsuites@time
+	testsuites/testsuite testsuite/properties testsuite/system-out
+	testsuite@name testsuite@tests testsuite@failures testsuite@errors testsuite@skipped testsuite@time
+	testsuite/testcase testcase@classname testcase@name testcase@time testcase/properties testcase/system-out
+	testcase/failure failure@message failure@type testcase/error error@message error@type
+	testcase/skipped skipped@message properties/property property@name property@value`)
+
 func TestJUnit(t *testing.T) {
 	doc := text(t, report.JUnit, sample())
-	checkJUnitNames(t, doc)
-	var j junit
-	require.NoError(t, xml.Unmarshal([]byte(doc), &j))
-	assert.Equal(t, 9, j.Tests)
-	assert.Equal(t, 3, j.Failures) // failed, not implemented, timed out
-	assert.Equal(t, 3, j.Errors)   // crashed, never began, not built
-	assert.Equal(t, 1, j.Skipped)  // not run
-	wrong := j.Suites[0].Cases[1]
-	require.NotNil(t, wrong.Failure)
-	assert.Equal(t, "got <nil> & 3\nwant 4\nat labs/tests/1a/get_test.go:12", wrong.Failure.Message)
-	right := j.Suites[0].Cases[0]
-	assert.Nil(t, right.Failure)
-	assert.Nil(t, right.Error)
-	assert.Nil(t, right.Skipped)
+	assert.ElementsMatch(t, knownJUnit, junitShape(t, doc))
+	assert.Contains(t, doc, `<testsuites tests="9" failures="3" errors="3" skipped="1"`)
+	assert.Equal(t, 3, strings.Count(doc, "<failure ")) // failed, not implemented, timed out
+	assert.Equal(t, 3, strings.Count(doc, "<error "))   // crashed, never began, not built
+	assert.Equal(t, 1, strings.Count(doc, "<skipped ")) // not run
+	assert.Contains(t, doc, `<failure message="got &lt;nil&gt; &amp; 3&#xA;want 4&#xA;at labs/tests/1a/get_test.go:12"`)
 }
 
 func TestWithoutAGradeThereAreNoPoints(t *testing.T) {
 	r := &grade.Report{NotGraded: "no space left on device: free up disk space"}
 	doc := text(t, report.JSON, r)
-	valid := func(doc string) error {
-		value, err := jsonschema.UnmarshalJSON(strings.NewReader(doc))
-		require.NoError(t, err)
-		return schema(t, "report.schema.json").Validate(value)
-	}
+	valid := func(doc string) error { return validate(t, "report.schema.json", doc) }
 	assert.NoError(t, valid(doc))
 	assert.Error(t, valid(strings.Replace(doc, `"points": null`, `"points": 0`, 1)))
 	assert.Empty(t, text(t, report.Gradescope, r))
 	cases := text(t, report.JUnit, r)
-	checkJUnitNames(t, cases)
+	assert.Subset(t, knownJUnit, junitShape(t, cases))
 	assert.Contains(t, cases, r.NotGraded)
 	assert.NotContains(t, cases, "points")
 }
 
 func TestGradescopeShowsWhyASubmissionWasRefused(t *testing.T) {
 	doc := text(t, report.Gradescope, &grade.Report{NotGraded: "it is a RAR file", Refused: true})
-	value, err := jsonschema.UnmarshalJSON(strings.NewReader(doc))
-	require.NoError(t, err)
-	assert.NoError(t, schema(t, "gradescope.schema.json").Validate(value))
+	assert.NoError(t, validate(t, "gradescope.schema.json", doc))
 	assert.Contains(t, doc, "Not graded: it is a RAR file.")
 }
 
-// score holds the points that a format reports, or a sum of them.
-type score struct{ earned, possible float64 }
-
-// The test reads the total that each format reports and adds up the points for that format's tests.
-// All these numbers must agree.
+// Each format states the points at several levels, such as the run, its stages and their tests.
+// The sum of all these numbers must be a multiple of the run's points.
 func TestAllFormatsHaveTheSamePoints(t *testing.T) {
-	r := sample()
-	sums := map[string]score{}
-	var ours struct {
-		Points    float64
-		MaxPoints float64 `json:"max_points"`
-		Stages    []struct {
-			Tests []struct {
-				Points    float64
-				MaxPoints float64 `json:"max_points"`
-			}
+	for _, c := range []struct {
+		write   func(io.Writer, *grade.Report) error
+		pattern string
+		want    int
+	}{
+		{report.JSON, `"points": (\d+)`, 3 * 12},
+		{report.JSON, `"max_points": (\d+)`, 3 * 29},
+		{report.Gradescope, `"score": (\d+)`, 2 * 12},
+		{report.Gradescope, `"max_score": (\d+)`, 29},
+		{report.JUnit, `"points" value="(\d+)`, 2 * 12},
+		{report.JUnit, `"max_points" value="(\d+)`, 2 * 29},
+		{report.Summary, `all +│ +(\d+)/29`, 12},
+		{report.Summary, `(\d+) of 29 points`, 12},
+	} {
+		sum := 0
+		for _, match := range regexp.MustCompile(c.pattern).FindAllStringSubmatch(text(t, c.write, sample()), -1) {
+			n, _ := strconv.Atoi(match[1])
+			sum += n
 		}
+		assert.Equal(t, c.want, sum, c.pattern)
 	}
-	decode(t, text(t, report.JSON, r), &ours)
-	sums["json, stated"] = score{ours.Points, ours.MaxPoints}
-	sum := score{}
-	for _, s := range ours.Stages {
-		for _, test := range s.Tests {
-			sum.earned += test.Points
-			sum.possible += test.MaxPoints
-		}
-	}
-	sums["json"] = sum
-
-	var scope struct {
-		Score float64
-		Tests []struct {
-			Score    float64
-			MaxScore float64 `json:"max_score"`
-		}
-	}
-	decode(t, text(t, report.Gradescope, r), &scope)
-	sum = score{}
-	for _, test := range scope.Tests {
-		sum.earned += test.Score
-		sum.possible += test.MaxScore
-	}
-	sums["gradescope"] = sum
-	sums["gradescope, stated"] = score{scope.Score, sum.possible}
-
-	var j junit
-	require.NoError(t, xml.Unmarshal([]byte(text(t, report.JUnit, r)), &j))
-	suites, cases := score{}, score{}
-	for _, s := range j.Suites {
-		suites = add(t, suites, s.Properties)
-		for _, c := range s.Cases {
-			cases = add(t, cases, c.Properties)
-		}
-	}
-	sums["junit, suites"], sums["junit, cases"] = suites, cases
-
-	summary := text(t, report.Summary, r)
-	for name, pattern := range map[string]string{"board": `all +│ +(\d+)/(\d+)`, "last line": `(\d+) of (\d+) points`} {
-		m := regexp.MustCompile(pattern).FindStringSubmatch(summary)
-		require.NotNil(t, m)
-		sums[name] = score{number(t, m[1]), number(t, m[2])}
-	}
-	for name, got := range sums {
-		assert.Equal(t, score{12, 29}, got, name)
-	}
-}
-
-func decode(t *testing.T, doc string, into any) {
-	t.Helper()
-	err := json.Unmarshal([]byte(doc), into)
-	require.NoError(t, err)
-}
-
-// add returns sum plus the points in the properties of a JUnit suite or case.
-func add(t *testing.T, sum score, properties []property) score {
-	t.Helper()
-	for _, p := range properties {
-		switch p.Name {
-		case "points":
-			sum.earned += number(t, p.Value)
-		case "max_points":
-			sum.possible += number(t, p.Value)
-		}
-	}
-	return sum
-}
-
-func number(t *testing.T, s string) float64 {
-	t.Helper()
-	n, err := strconv.ParseFloat(s, 64)
-	require.NoError(t, err)
-	return n
 }
 
 func TestGradescopeHidesHiddenPacks(t *testing.T) {
@@ -341,7 +211,7 @@ func TestGradescopeHidesHiddenPacks(t *testing.T) {
 	}
 	r := sample()
 	r.Stages[2].BuildError = "secret_test.go:1:1: no" // in the hidden stage
-	decode(t, text(t, report.Gradescope, r), &scope)
+	require.NoError(t, json.Unmarshal([]byte(text(t, report.Gradescope, r)), &scope))
 	for _, test := range scope.Tests {
 		want := "visible"
 		if strings.HasPrefix(test.Name, "midterm/") {

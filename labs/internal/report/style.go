@@ -44,11 +44,15 @@ func Note(w io.Writer, text string) error {
 
 // Cut truncates text to the given width.
 func Cut(text string, columns int) string {
-	if runes := []rune(text); len(runes) > columns {
-		kept := runes[:max(columns-1, 0)] // reserve one column for the ellipsis
-		return strings.TrimRight(string(kept), " ,:") + "…"
+	if screen.Width(text) <= columns {
+		return text
 	}
-	return text
+	runes := []rune(text)
+	// Leave one column for the ellipsis.
+	for runes = runes[:min(len(runes), max(columns, 0))]; len(runes) > 0 && screen.Width(string(runes)) >= columns; {
+		runes = runes[:len(runes)-1]
+	}
+	return strings.TrimRight(string(runes), " ,:") + "…"
 }
 
 // mark returns the symbol shown before a test's name to indicate its outcome.

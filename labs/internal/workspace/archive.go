@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/klauspost/compress/gzip" // twice as fast as the standard library, and every command unpacks
 
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -25,8 +27,30 @@ import (
 // what "make sql" needs to build TiDB.
 var tidbBuild = []string{"kv/tests/tidb/build.sh", "kv/tests/tidb/go.mod", "kv/tests/tidb/go.sum"}
 
-// tracked returns the files that git tracks in the tree at root, as they are on disk. If the tree
-// is not a repository or git is not installed, it returns all source files.
+// topLevel lists the course's own files and folders at the root of a clone. Whatever else an
+// instructor commits there, such as submissions or grades, must not reach a workspace.
+var topLevel = []string{
+	".ci", ".gitattributes", ".github", ".gitignore", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "Makefile",
+	"NOTICE", "README.md", "README.zh.md", "go.mod", "go.sum",
+	"doc", "examples", "internal", "kv", "labs", "proto", "raft", "scheduler",
+}
+
+// PackFile is the name of the table in a pack of hidden tests.
+const PackFile = "pack.toml"
+
+// WithoutPacks returns a clone's files without the hidden packs among them.
+func WithoutPacks(files overlay.Files) overlay.Files {
+	rest := maps.Clone(files)
+	for p := range files {
+		if strings.EqualFold(path.Base(p), PackFile) {
+			maps.DeleteFunc(rest, func(q string, _ []byte) bool { return gofile.Within(q, path.Dir(p)) })
+		}
+	}
+	return rest
+}
+
+// tracked returns the course's files that git tracks in the tree at root, as they are on disk. If
+// the tree is not a repository or git is not installed, it takes all source files for tracked.
 func tracked(root string) (overlay.Files, error) {
 	output, err := repository{ctx: context.Background(), root: root}.git("ls-files", "-z", "--cached")
 	names := splitNames(output)
@@ -42,7 +66,13 @@ func tracked(root string) (overlay.Files, error) {
 			names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, module+"/") })
 		}
 	}
-	return overlay.ReadFiles(root, append(names, tidbBuild...))
+	for _, name := range slices.Clone(names) { // git may track a pack's tests without its table
+		names = append(names, path.Join(path.Dir(name), PackFile))
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !gofile.Within(name, topLevel...) })
+	slices.Sort(names)
+	files, err := overlay.ReadFiles(root, append(slices.Compact(names), tidbBuild...))
+	return WithoutPacks(files), err
 }
 
 // pack creates an archive. Files are sorted and have no times or owners, so that identical files
@@ -100,11 +130,8 @@ func unpack(root, name string) (overlay.Files, error) {
 		return fmt.Errorf("read the workspace: %s is corrupt (%w): restore it with git checkout %s", name, err, name)
 	}
 	packed, err := os.ReadFile(filepath.Join(root, name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read the workspace: %w: restore it with git checkout %s", err, name)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("read the workspace: %w", err)
+		return nil, fmt.Errorf("read the workspace: %w: restore it with git checkout %s", err, name)
 	}
 
 	zip, err := gzip.NewReader(bytes.NewReader(packed))

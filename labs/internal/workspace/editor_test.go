@@ -70,6 +70,7 @@ func TestEditorRunsAGradedTestWithTheOverlay(t *testing.T) {
 	out, err = goTest(variable + "=1")
 	assert.NoError(t, err)
 	assert.Contains(t, out, "1b solved")
+	assert.NotContains(t, git(t, w.Root, "status", "--porcelain"), Dir, "git ignores the overlay")
 }
 
 func TestEditorRunsAStudentsOwnTestWithTheOverlay(t *testing.T) {

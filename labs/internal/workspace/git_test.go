@@ -22,6 +22,9 @@ const usualSettings = `
 [core]
 	autocrlf = true
 	safecrlf = true
+	hooksPath = ~/hooks
+[init]
+	defaultBranch = odd
 [commit]
 	gpgSign = true
 [log]
@@ -45,8 +48,9 @@ func TestSettingsOfGitBreakNeitherStartNorUpdate(t *testing.T) {
 	require.NoError(t, err)
 	home := t.TempDir()
 	require.NoError(t, overlay.Files{
-		".gitconfig": []byte(usualSettings),
-		"git/ignore": []byte("*.gz\n*.json\n.vscode\n"),
+		".gitconfig":       []byte(usualSettings),
+		"hooks/pre-commit": []byte("#!/bin/sh\nexit 1\n"),
+		"git/ignore":       []byte("*.gz\n*.json\n.vscode\n"),
 		// This git treats every directory as owned by another user.
 		"bin/git": fmt.Appendf(nil, "#!/bin/sh\nGIT_TEST_ASSUME_DIFFERENT_OWNER=1 exec %q \"$@\"\n", realGit),
 	}.WriteTo(home))

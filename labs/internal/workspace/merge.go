@@ -24,6 +24,7 @@ import (
 
 // MergeFile applies the changes between two versions of a starter's Go file to the student's
 // version, as [Tree.Update] does. Where the student has changed the same lines, those are kept.
+// All three must have LF line endings.
 func MergeFile(own, previous, next []byte) ([]byte, error) {
 	if bytes.IndexByte(own, 0) >= 0 { // git would refuse it, and so will the compiler
 		return own, nil
@@ -33,7 +34,6 @@ func MergeFile(own, previous, next []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	own = bytes.ReplaceAll(own, []byte("\r\n"), []byte("\n"))
 	if err := (overlay.Files{"own": own, "previous": previous, "next": next}).WriteTo(dir); err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ func TestMergedFileImportsWhatItUses(t *testing.T) {
 		"an import beside the course's": {"bytes maps slices", "maps.Keys", "bytes maps math/rand/v2"},
 		"a use of the removed import":   {"bytes slices", "slices.Max", "bytes math/rand/v2 slices"},
 	} {
-		own := strings.ReplaceAll(withImports(c.imports, "slices.Sort, bytes.Cut", c.exercise), "\n", "\r\n")
+		own := withImports(c.imports, "slices.Sort, bytes.Cut", c.exercise)
 		merged, err := MergeFile([]byte(own), []byte(previous), []byte(next))
 		require.NoError(t, err, name)
 		assert.Equal(t, withImports(c.want, "rand.Int, bytes.Cut", c.exercise), string(merged), name)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/combine"
@@ -91,29 +90,8 @@ func (t *Tree) Unimplemented(stage course.Stage) ([]course.Function, error) {
 	return starter.Unimplemented(files, stage), nil
 }
 
-// Redeclared returns the provided declarations that the student has changed in the tree's code. See
-// [combine.Code.Redeclared].
-func (t *Tree) Redeclared(code *combine.Code) ([]course.Function, error) {
-	if !t.Student {
-		return nil, nil
-	}
-	handedOut, err := t.Starter()
-	if err != nil {
-		return nil, err
-	}
-	return code.Redeclared(handedOut), nil
-}
-
-// Solution is the solution to a set of stages, not yet written to the student's files.
-type Solution struct {
-	Changes overlay.Files // see combine.Code.Solution
-
-	tree *Tree
-	name string // the name of the backup
-}
-
-// Solution returns the changes that solve the stages. Write applies them.
-func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
+// Solution returns the changes that solve the stages; see [combine.Code.Solution].
+func (t *Tree) Solution(stages ...course.Stage) (overlay.Files, error) {
 	if !t.Student {
 		return nil, ErrNotAWorkspace
 	}
@@ -121,19 +99,8 @@ func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
 	if err != nil {
 		return nil, err
 	}
-	changes, err := code.Solution(stages...)
-	if err != nil {
-		return nil, err
-	}
-	var ids []string
-	for _, stage := range stages {
-		ids = append(ids, stage.ID)
-	}
-	return &Solution{Changes: changes, tree: t, name: strings.Join(ids, "-")}, nil
+	return code.Solution(stages...)
 }
-
-// Write replaces the student's files with the solution. See [Tree.Rewrite].
-func (s *Solution) Write() (backup string, err error) { return s.tree.Rewrite(s.Changes, s.name) }
 
 // Rewrite copies the student's versions of the changed files to a new directory in .labs/backup,
 // replaces the originals, and returns the directory's path relative to the workspace.

@@ -56,7 +56,7 @@ func (t *Tree) tryMerged(ctx context.Context, dir string, previous overlay.Files
 		if err != nil {
 			return nil, err
 		}
-		if err := solution.Changes.WriteTo(dir); err != nil {
+		if err := solution.WriteTo(dir); err != nil {
 			return nil, err
 		}
 	}

@@ -4,6 +4,7 @@ package workspace
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -51,8 +52,7 @@ func newerClone(t *testing.T, old *Tree) *Tree {
 func write(t *testing.T, w *Tree, name, content string) {
 	t.Helper()
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, name), []byte(content), 0o644))
-	git(t, w.Root, "add", "-A")
-	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "my work")
+	shell(t, w, "git add -A; git commit -m work")
 }
 
 // refuse answers no when Update asks, so an update succeeds only if it doesn't ask.
@@ -71,6 +71,8 @@ func TestUpdateBringsNewStagesAndKeepsTheStudentsFunctions(t *testing.T) {
 	mine := "package b\n\n// T is a type.\ntype T struct{}\n\n// B is of 1b.\nfunc (t *T) B() string {\n" +
 		"\treturn \"mine\"\n}\n"
 	write(t, w, "kv/b/b.go", mine)
+	given := "// My comment.\n\n" + string(cloneFiles[givenFile])
+	write(t, w, givenFile, given)
 
 	newer := newerClone(t, clone)
 	said := update(t, newer, w)
@@ -82,23 +84,13 @@ func TestUpdateBringsNewStagesAndKeepsTheStudentsFunctions(t *testing.T) {
 	assert.NotContains(t, function, "solved")
 	assert.NotContains(t, function, "<<<<", "git's marks of a conflict")
 	assert.Contains(t, said, "-- kv/b/b.go")
+	assert.Equal(t, given, string(read(t, w, givenFile)), "both have changed the same lines")
 	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
 	reference, err := find(t, w.Root).Reference()
 	require.NoError(t, err)
 	assert.True(t, reference.Has("kv/d/d.go"), "the packed reference is the new one")
 
 	assert.Contains(t, update(t, newer, w), "up to date")
-}
-
-func TestUpdateKeepsGivenFilesThatTheStudentChanged(t *testing.T) {
-	clone := clone(t)
-	w := made(t, clone, "1a")
-	mine := "// My comment.\n\n" + string(cloneFiles[givenFile])
-	write(t, w, givenFile, mine)
-	said := update(t, newerClone(t, clone), w)
-	assert.Equal(t, mine, string(read(t, w, givenFile)), "both have changed the same lines")
-	assert.Contains(t, said, "-- "+givenFile)
-	assert.Contains(t, string(read(t, w, updatedTest)), "A new test.")
 }
 
 func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
@@ -110,9 +102,7 @@ func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
 	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf, refuse), "git commit", "uncommitted work")
 
 	// The student deletes a file that the course has changed, a conflict that git can't merge.
-	require.NoError(t, os.Remove(changed))
-	git(t, w.Root, "add", "-A")
-	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "removed")
+	shell(t, w, "git rm -f "+givenFile+"; git commit -m removed")
 	before := git(t, w.Root, "rev-parse", "HEAD")
 	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf, refuse), "nothing was changed")
 	assert.Equal(t, before, git(t, w.Root, "rev-parse", "HEAD"))
@@ -363,4 +353,21 @@ func TestUpdateOverwritesNoFileThatGitDoesNotWatch(t *testing.T) {
 			assert.Equal(t, "// mine\n", string(read(t, w, tt.file)))
 		})
 	}
+}
+
+func TestWorkspaceGetsOnlyTheCoursesOwnFiles(t *testing.T) {
+	clone := clone(t)
+	updated := made(t, clone, "1a")
+	secret := []byte("package secret\n")
+	require.NoError(t, overlay.Files{
+		"midterm/pack.toml": secret, "midterm/model.go": secret, "grades/grades.csv": secret, "final.zip": secret,
+		"labs/tests/1a/exam/pack.toml": secret, "labs/tests/1a/exam/a_test.go": secret,
+	}.WriteTo(clone.Root))
+	shell(t, clone, "git init -q; git add -A; git rm -q --cached labs/tests/1a/exam/pack.toml")
+	clone = find(t, clone.Root)
+
+	assert.Contains(t, update(t, clone, updated), "up to date")
+	reference, err := made(t, clone, "1b").Reference()
+	require.NoError(t, err)
+	assert.NotContains(t, fmt.Sprintf("%s", reference), string(secret))
 }

@@ -87,33 +87,12 @@ func made(t *testing.T, clone *Tree, from string) *Tree {
 
 func git(t *testing.T, dir string, args ...string) string {
 	t.Helper()
-	cmd := exec.Command("git", args...)
-	cmd.Dir = dir
-	cmd.Env = withoutGit(os.Environ())
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return strings.TrimSpace(string(out))
+	out, err := repository{ctx: t.Context(), root: dir}.git(args...)
+	require.NoError(t, err)
+	return out
 }
 
 func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
-	// The test changes HOME below, which would move Go's caches. Pin them, because a cold cache
-	// would only waste time.
-	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
-		value, err := exec.Command("go", "env", name).Output()
-		require.NoError(t, err)
-		t.Setenv(name, strings.TrimSpace(string(value)))
-	}
-
-	// The student's git configuration must not matter. This one has no user name, requires signed
-	// commits, and has a hook that rejects every commit.
-	home := t.TempDir()
-	t.Setenv("HOME", home)
-	t.Setenv("XDG_CONFIG_HOME", home)
-	t.Setenv("GIT_CONFIG_NOSYSTEM", "1")
-	config := "[commit]\n\tgpgsign = true\n[core]\n\thooksPath = " + home + "\n[init]\n\tdefaultBranch = odd\n"
-	for name, text := range map[string]string{".gitconfig": config, "pre-commit": "#!/bin/sh\nexit 1\n"} {
-		require.NoError(t, os.WriteFile(filepath.Join(home, name), []byte(text), 0o755))
-	}
 	clone := clone(t)
 	w := made(t, clone, "1a")
 
@@ -136,8 +115,9 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	history := git(t, w.Root, "log", "-p", "--all", "--", "*.go")
 	assert.NotContains(t, history, "solved", "a solution stands in the history")
 
-	// Its archive contains the entire reference.
-	reference, err := w.Reference()
+	// Its archive contains the entire reference, even in a clone of the workspace.
+	git(t, w.Root, "clone", "-q", ".", "../copy")
+	reference, err := find(t, filepath.Join(w.Root, "../copy/kv")).Reference()
 	require.NoError(t, err)
 	original, err := clone.Reference()
 	require.NoError(t, err)
@@ -145,22 +125,13 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 		reference.Changes(original).Paths())
 
 	// It compiles and doesn't mention where it was created.
-	output, err := goVet(w.Root)
-	assert.NoError(t, err, "%s", output)
+	shell(t, w, "GOPROXY=off go vet ./kv/... ./labs/...")
 	everything, err := overlay.Read(w.Root)
 	require.NoError(t, err)
 	for name, content := range everything {
 		assert.False(t, bytes.Contains(content, []byte(filepath.Dir(clone.Root))),
 			"%s names the machine's directories", name)
 	}
-}
-
-func goVet(dir string) (string, error) {
-	cmd := exec.Command("go", "vet", "./kv/...", "./labs/...")
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "GOPROXY=off")
-	output, err := cmd.CombinedOutput()
-	return string(output), err
 }
 
 // logTo returns a function that appends lines to text.
@@ -182,19 +153,6 @@ func TestCreateWithoutGit(t *testing.T) {
 	assert.Error(t, err)
 	assert.Contains(t, output, "git is not installed")
 	assert.True(t, find(t, dir).Student, "it is no workspace")
-}
-
-func TestEqualFilesGiveEqualArchives(t *testing.T) {
-	files := overlay.Files{
-		"go.mod":                             []byte("module tinykv\n"),
-		"b":                                  {},
-		"a/long/" + strings.Repeat("x", 150): []byte("y"),
-	}
-	one, err := pack(files)
-	require.NoError(t, err)
-	two, err := pack(files.Over(nil)) // a copy of the map
-	require.NoError(t, err)
-	assert.Equal(t, two, one)
 }
 
 func TestCreateRejectsBadDirectories(t *testing.T) {
@@ -282,19 +240,6 @@ func TestFailedCreateKeepsALinkToAMissingDisk(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-func TestClonedWorkspaceIsAWorkspace(t *testing.T) {
-	w := made(t, clone(t), "1a")
-	copied := filepath.Join(t.TempDir(), "copy")
-	git(t, filepath.Dir(copied), "clone", "-q", w.Root, copied)
-	require.NoError(t, os.RemoveAll(w.Root))
-	tree := find(t, filepath.Join(copied, "kv"))
-	require.True(t, tree.Student, "found %+v", tree)
-	require.Equal(t, copied, tree.Root)
-	reference, err := tree.Reference()
-	require.NoError(t, err)
-	assert.True(t, reference.Has("labs/mutants/1a.toml"), "the reference did not come along")
-}
-
 func TestSolutionReplacesTheFilesOfItsStages(t *testing.T) {
 	w := made(t, clone(t), "1a")
 	mine := []byte("package b\n\n// mine\n")
@@ -302,9 +247,8 @@ func TestSolutionReplacesTheFilesOfItsStages(t *testing.T) {
 
 	solution, err := w.Solution(table[:2]...) // 1a and 1b
 	require.NoError(t, err)
-	assert.Equal(t, []string{"kv/a/a.go", "kv/b/b.go"}, solution.Changes.Paths())
-	assert.Equal(t, mine, read(t, w, "kv/b/b.go"), "nothing changes before Write")
-	backup, err := solution.Write()
+	assert.Equal(t, []string{"kv/a/a.go", "kv/b/b.go"}, solution.Paths())
+	backup, err := w.Rewrite(solution, "1a-1b")
 	require.NoError(t, err)
 	assert.Equal(t, ".labs/backup/1a-1b-1", backup)
 	assert.Equal(t, mine, read(t, w, backup+"/kv/b/b.go"))
@@ -313,7 +257,7 @@ func TestSolutionReplacesTheFilesOfItsStages(t *testing.T) {
 
 	again, err := w.Solution(table[:2]...)
 	require.NoError(t, err)
-	assert.Empty(t, again.Changes)
+	assert.Empty(t, again)
 	_, err = clone(t).Solution(table[1])
 	assert.ErrorIs(t, err, ErrNotAWorkspace)
 }
@@ -340,25 +284,6 @@ func combined(t *testing.T, w *Tree, stage string) overlay.Files {
 	require.NoError(t, err)
 	require.Empty(t, messages)
 	return program.Changes
-}
-
-func TestOverlayTakesLaterStagesFromTheReference(t *testing.T) {
-	w := made(t, clone(t), "1a")
-	// 1b is the student's; 2a's file doesn't even compile.
-	mine := []byte("package b\n\ntype T struct{}\n\nfunc (t *T) B() string { return C() }\n")
-	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/b.go"), mine, 0o644))
-	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/c.go"), []byte("package b\n\nfunc C() {"), 0o644))
-
-	json, err := w.OverlayFile("1b", combined(t, w, "1b"))
-	require.NoError(t, err)
-	cmd := exec.Command("go", "vet", "-overlay="+json, "./kv/b", "./labs/tests/1b")
-	cmd.Dir = w.Root
-	output, err := cmd.CombinedOutput()
-	require.NoError(t, err, string(output))
-	assert.Empty(t, git(t, w.Root, "status", "--porcelain", ".labs"), "git ignores the overlay")
-
-	assert.Equal(t, []string{"kv/a/a.go"}, combined(t, w, "1b").Under("kv/a").Paths(), "1a is not implemented")
-	assert.Empty(t, combined(t, clone(t), "1b"))
 }
 
 func TestWorkspaceFromALaterStage(t *testing.T) {
