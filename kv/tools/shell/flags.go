@@ -4,6 +4,7 @@
 package shell
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -80,6 +81,9 @@ func (c command) parseInto(in *input, words []Word) (err error) {
 		switch {
 		case w == Word{Text: endOfFlags}:
 			err = c.checkDetached(words, len(words)-len(rest))
+			if len(rest) > 0 { // the advice to put "--" before a word must not lead to "-- --prefix"
+				err = cmp.Or(err, c.checkGuarded(rest[0]))
+			}
 			for _, w := range rest {
 				in.args = append(in.args, []byte(w.Text))
 			}
@@ -152,7 +156,7 @@ func (c command) suggestFlag(text string) string {
 	return ""
 }
 
-// checkGuarded rejects a guarded flag without its dashes, as in "delete-range prefix user:".
+// checkGuarded rejects a guarded flag in the place of data, as in "delete-range prefix user:".
 func (c command) checkGuarded(w Word) error {
 	for _, f := range c.flags {
 		if f.guarded && !w.Quoted && strings.EqualFold(f.name, bareName(w.Text)) {

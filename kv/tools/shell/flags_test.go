@@ -148,6 +148,15 @@ func TestMistypedPrefixDeletesNothingAndIsCorrected(t *testing.T) {
 	}
 }
 
+func TestPrefixFlagAfterTheEndOfFlagsDeletesNothing(t *testing.T) {
+	for _, typo := range []string{"--prefix", "-prefix", "--prefix=a"} {
+		m := withPairs(1)
+		_, err := runArgs(t, m, "", "delete-range", "--", typo, "user:")
+		assert.ErrorContains(t, err, "did you mean --prefix?", typo)
+		assert.Len(t, m.pairs, 1, typo)
+	}
+}
+
 func TestFlagAfterANoBreakSpaceIsNotPartOfAValue(t *testing.T) {
 	assert.Contains(t, runLines(t, newMemoryCluster(), "put a 1\u00a0--ttl=60"), "put has no flag")
 }
