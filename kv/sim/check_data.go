@@ -201,8 +201,8 @@ func (r *replicaState) compareWithModel() {
 		return // a removed peer doesn't take part in merges, so it may differ from the model
 	}
 	r.require(r.history().CheckRecord(r.applied, &r.record))
-	// Transactions that arrive one by one would make this quadratic. A wrong pair stays wrong, so
-	// such a measurement finds it a few writes later.
+	// With arrivals, each write is small and there are many pairs, so this check would be
+	// quadratic. Such a measurement only samples it, and can miss a pair that is soon overwritten.
 	if c := r.p.c; c.meter == nil || c.meter.Rate == 0 || c.counts.DataWrites%16 == 0 {
 		r.require(want.CheckPairs(r.p.pairs))
 	}

@@ -1,5 +1,5 @@
 // Measurements: runs in which the caller chooses the delays and the faults. Invariants are checked
-// at each step, as in any other run.
+// at each step, as in any other run, except that a run with arrivals compares fewer pairs.
 
 package sim
 

@@ -3,12 +3,12 @@
 package study
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"tinykv/kv/sim"
 	"tinykv/labs/study/request"
@@ -150,7 +150,10 @@ func (e *Experiment) check(r *request.Request) error {
 	if err := e.checkSides(r.Real); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkFlags(r, e.flags()...), e.checkLimits(r)); err != nil {
+	if err := checkFlags(r, e.flags()...); err != nil {
+		return err
+	}
+	if err := e.checkLimits(r); err != nil {
 		return err
 	}
 	if isFixed(r.Setting, e.switchName()) {
@@ -172,13 +175,18 @@ func (e *Experiment) check(r *request.Request) error {
 func (e *Experiment) checkLimits(r *request.Request) error {
 	has := func(flag string) bool { return slices.Contains(r.Flags(), flag) }
 	off, _ := e.Variants(r.Settings()[0])
-	isSerial := off.Rate == 0 && !has("clients") && off.Clients <= off.Regions
+	clients := 0 // the most at any point of a sweep
+	for _, s := range r.Settings() {
+		point, _ := e.Variants(s)
+		clients = max(clients, point.Clients)
+	}
+	isSerial := off.Rate == 0 && clients <= off.Regions
 	switch {
 	case has("window") && !appends(&off.Workload):
 		return errors.New("--window doesn't apply, because gets need no appends: add --writes 10%")
 	case has("window") && isSerial:
 		return errors.New("--window doesn't apply to one request at a time in a region: add --clients or --rate")
-	case has("batch") && isSerial && off.Clients == 1:
+	case has("batch") && isSerial && clients == 1:
 		return errors.New("--batch doesn't apply to one request at a time: add --clients or --rate")
 	}
 	return nil
@@ -219,7 +227,7 @@ func (l *lab) conditions(e *Experiment) string {
 }
 
 // compare measures an experiment. The result includes the mode's metrics and the experiment's own,
-// provided that at least one side has a figure for them.
+// provided that at least one side has a figure for them or that they are predicted to get better.
 func (l *lab) compare(ctx context.Context, e *Experiment) (c comparison, err error) {
 	off, on := e.Variants(l.Setting)
 	samples, err := l.measure(ctx, e.Name, []Variant{off, on})
@@ -227,9 +235,17 @@ func (l *lab) compare(ctx context.Context, e *Experiment) (c comparison, err err
 		return c, err
 	}
 	c.off, c.on = samples[0], samples[1]
-	metrics := slices.Concat(l.mode.Metrics, e.Better, e.Worse, e.Shown, mixedMetrics, []Metric{Unanswered})
+	usual := l.mode.Metrics
+	if len(on.Faults) > 0 {
+		// Requests that pile up in an outage share their messages and syncs, which would make the
+		// side without an outage look costly.
+		isCount := func(m Metric) bool { return strings.HasSuffix(string(m), "/op") }
+		usual = slices.DeleteFunc(slices.Clone(usual), isCount)
+	}
+	metrics := slices.Concat(usual, e.Better, e.Worse, e.Shown, mixedMetrics, []Metric{Unanswered})
 	for i, m := range metrics {
-		isKnown := func(s sample) bool { return s.has(m) && !isMissing(s.median(m)) }
+		isPredicted := slices.Contains(e.Better, m) && !isMissing(c.on.median(P50)) // some were answered
+		isKnown := func(s sample) bool { return s.has(m) && (isPredicted || !isMissing(s.median(m))) }
 		if slices.ContainsFunc(samples, isKnown) && slices.Index(metrics, m) == i {
 			c.measured = append(c.measured, l.differ(m, c.off, c.on))
 		}

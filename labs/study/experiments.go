@@ -68,11 +68,11 @@ func quiet(w *sim.Workload) {
 	w.Duration = 2 * time.Second
 }
 
-// faults makes a workload run for six seconds with the given faults. Store 1 is the initial leader.
+// faults makes a workload run for at least six seconds with the given faults. Store 1 is the initial leader.
 func faults(list ...sim.Decision) change {
 	return func(w *sim.Workload) {
 		w.Faults = list
-		w.Duration = 6 * time.Second
+		w.Duration = max(w.Duration, 6*time.Second)
 	}
 }
 

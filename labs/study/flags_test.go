@@ -87,6 +87,7 @@ func checkEachFlag(t *testing.T, isReal bool, names []string, observe func(Varia
 	for _, p := range request.Parameters {
 		values, listed := flagValues[p.Name]
 		require.True(t, listed, "add --%s to flagValues", p.Name)
+		accepted := 0
 		for _, name := range names {
 			first, refused := serve(name, values[0])
 			if refused != nil {
@@ -96,7 +97,9 @@ func checkEachFlag(t *testing.T, isReal bool, names []string, observe func(Varia
 			second, err := serve(name, values[1])
 			require.NoError(t, err, "%s --%s", name, p.Name)
 			assert.True(t, first != second, "%s ignores --%s", name, p.Name)
+			accepted++
 		}
+		assert.True(t, isReal || accepted > 0, "each study refuses --%s", p.Name)
 	}
 }
 
@@ -122,6 +125,29 @@ func TestEachFlagReachesRealProcessesOrIsRefused(t *testing.T) {
 	checkEachFlag(t, true, []string{"batched-proposals", "pipelining", "leases", "pre-vote"}, func(v Variant) string {
 		return fmt.Sprint(ServeFlags(&v.Workload), v.Pattern, v.RoundTrip, v.Sync, v.ValueBytes, v.WritePercent)
 	})
+}
+
+func TestWindowIsRefusedForOneClient(t *testing.T) {
+	_, err := newLab(parse(t, "pipelining", "clients 1", "window 4")).run(t.Context(), io.Discard)
+	assert.ErrorContains(t, err, "doesn't apply")
+}
+
+func TestRateIsRefusedForAnExperimentWithoutACluster(t *testing.T) {
+	r := parse(t, "any", "rate 1000")
+	assert.ErrorContains(t, (&Experiment{Off: func(*sim.Workload) {}}).check(&r), "--rate")
+}
+
+// The stores' batches are limited on the off side, but that must not limit the load generator.
+func TestLoadGeneratorKeepsUpOverALongNetwork(t *testing.T) {
+	assert.NotContains(t, output(t, parse(t, "batched-read-index", "network 30ms", "rate 10000")), "overloaded")
+	long := parse(t, "batched-proposals", "disk 100us", "network 100ms", "rate 3000")
+	assert.NotContains(t, output(t, long), "overloaded")
+}
+
+func TestOutageLowersNoThroughputIfAllArrivalsAreAnswered(t *testing.T) {
+	got := figures(t, parse(t, "pre-vote", "rate 77"))
+	assert.Equal(t, 77.0, got[[2]string{string(Throughput), "off"}])
+	assert.Greater(t, got[[2]string{string(P99), "off"}], 900.0, "the run is long enough for a p99")
 }
 
 func TestLimitOfOneGivesWhatTheOptimizationOffGives(t *testing.T) {

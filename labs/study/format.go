@@ -61,7 +61,8 @@ func isMissing(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }
 // column.
 func (t *table) cells() [][]string {
 	shown := len(t.Columns) - t.Hidden
-	cells := [][]string{slices.Concat([]string{t.Heading}, t.Columns[:shown], []string{""})}
+	notes := either(t.Judged != "", "on against off", "")
+	cells := [][]string{slices.Concat([]string{t.Heading}, t.Columns[:shown], []string{notes})}
 	for _, r := range t.Rows {
 		line := []string{r.Label}
 		for _, v := range r.Values[:shown] {
@@ -88,7 +89,8 @@ func (r *report) records() []record {
 	for _, t := range r.tables {
 		for _, row := range t.Rows {
 			for i, v := range row.Values {
-				note := either(t.Judged == "" || t.Judged == t.Columns[i], row.Note, "")
+				isAboutRow := t.Judged == "" || strings.HasSuffix(row.Note, "overloaded")
+				note := either(isAboutRow || t.Judged == t.Columns[i], row.Note, "")
 				if !isMissing(v) {
 					records = append(records, record{t.Name, t.Setting, row.Label, t.Columns[i], v, note})
 				}

@@ -54,13 +54,31 @@ func curveOf(t *testing.T, records []record, name, side string) (c chart.Curve) 
 	return c
 }
 
+// kneeOf returns the median throughput at the rates that overload one side of a table. The best of
+// them would reward noise.
+func kneeOf(t *testing.T, records []record, name, side string) float64 {
+	var served []float64
+	for _, r := range records {
+		if r.Name == name && r.Column == string(Throughput)+" "+side {
+			rate, err := strconv.ParseFloat(r.Row, 64)
+			require.NoError(t, err)
+			if r.Value*clearly < rate {
+				served = append(served, r.Value)
+			}
+		}
+	}
+	require.NotEmpty(t, served, "no rate overloads %s, %s", name, side)
+	slices.Sort(served)
+	return served[len(served)/2]
+}
+
 func TestPageComparesTheRealKneeWithTheSimulatedOne(t *testing.T) {
 	skipUnlessAsked(t)
 	predicted, err := newLab(parse(t, "batched-proposals", kneeFlags...)).run(t.Context(), io.Discard)
 	require.NoError(t, err)
 	measured := readRecords(t, "real-knee.csv")
 
-	cells := [][]string{{"highest throughput, puts/s", "simulated", "real", "real / simulated"}}
+	cells := [][]string{{"median puts/s when overloaded", "simulated", "real", "real / simulated"}}
 	plot := chart.Plot{X: chart.Axis{Name: string(Throughput)}, Y: chart.Axis{Name: string(P50)}}
 	legend := []string{""}
 	for i, c := range []struct {
@@ -77,7 +95,7 @@ func TestPageComparesTheRealKneeWithTheSimulatedOne(t *testing.T) {
 		plot.Curves = append(plot.Curves, model, stores)
 		legend = append(legend, c.label)
 
-		want, got := slices.Max(model.X), slices.Max(stores.X)
+		want, got := kneeOf(t, predicted.records(), c.table, c.side), kneeOf(t, measured, c.table, c.side)
 		cells = append(cells, []string{c.label, chart.Number(want), chart.Number(got), chart.Number(got / want)})
 		assert.Equal(t, c.isExplained, math.Abs(got/want-1) > kneeTolerance,
 			"%s: %.0f real and %.0f simulated: correct the text of latency.md, and this test", c.label, got, want)

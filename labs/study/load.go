@@ -14,7 +14,7 @@ import (
 
 // The length of a closed loop, and its limits.
 const (
-	minOperations       = 600 // enough for a p99, even for the gets in a workload with some puts
+	minOperations       = 600 // enough for a p99
 	minTransactions     = 48  // each takes about ten times as long to simulate as a put
 	operationsPerClient = 12
 	maxTransactors      = 64
@@ -36,7 +36,7 @@ const (
 // The rates of experiments with a fault and of runs with loss, unless the user chooses the load.
 const (
 	faultRate = 100
-	lossRate  = 500 // even stores without batching keep up
+	lossRate  = 500 // with the default disk, even stores without batching keep up
 )
 
 // During an outage, all waiting requests are retried, so a run with a fault has lower limits.
@@ -83,13 +83,18 @@ func setLoad(w *sim.Workload, s request.Setting) {
 		w.Think = cmp.Or(w.Think, either(hasFaults, faultThink, w.RoundTrip))
 	}
 
+	// Among puts, the gets alone need enough samples for a p99, unless that takes too many puts.
+	forP99 := minSamplesForP99*100/max(100-w.WritePercent, 20) + 1
 	switch {
+	case hasFaults && w.Rate > 0 && arrivalsIn(slowRun, w.Rate) >= forP99:
+		w.Duration = max(w.Duration, time.Duration((forP99+w.Rate-1)/w.Rate)*time.Second)
 	case w.Duration > 0: // the experiment has chosen its length
 	case w.Rate > 0:
-		enough := either(transacts(w), minSamplesForP99, minArrivals)
+		enough := either(transacts(w), minSamplesForP99, max(minArrivals, forP99))
 		w.Operations = max(min(enough, arrivalsIn(slowRun, w.Rate)), arrivalsIn(shortestRun(w), w.Rate))
 	default:
-		w.Operations = max(either(transacts(w), minTransactions, minOperations), operationsPerClient*w.Clients)
+		enough := either(transacts(w), minTransactions, max(minOperations, forP99))
+		w.Operations = max(enough, operationsPerClient*w.Clients)
 	}
 }
 
@@ -109,8 +114,10 @@ func longestPath(w *sim.Workload) time.Duration { return w.RoundTrip + w.SlowLin
 // cluster limits the throughput, but not so large that the backlog deposes the leader.
 func clientsInFlight(w *sim.Workload) int {
 	n := min(either(w.Operation == sim.OpUpdate, maxTransactors, maxInFlight), maxBytesInFlight/w.ValueBytes)
-	if w.MaxTurnEvents > 0 {
-		turns := int(maxRealBacklog / 2 / max(w.Sync, time.Millisecond))
+	if w.MaxTurnEvents > 0 && appends(w) {
+		queued := maxRealBacklog / 2 / max(w.Sync, time.Millisecond)
+		inNetwork := (w.RoundTrip + longestPath(w)) / cmp.Or(w.Sync, time.Millisecond)
+		turns := int(queued + inNetwork)
 		n = min(n, turns*w.MaxTurnEvents/either(transacts(w), 2*w.Regions, 1))
 	}
 	return n

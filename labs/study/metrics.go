@@ -123,14 +123,18 @@ func simulate(_ context.Context, _ *request.Request, v Variant) (Run, error) {
 		Requests:   float64(m.Requests),
 		Aborts:     float64(m.Aborts),
 	}
-	for _, trace := range m.Traces {
-		totals[inQueue] += millis(trace.Queue)
-		totals[inNetwork] += millis(trace.Network)
-		totals[inSync] += millis(trace.Sync)
-		totals[inApply] += millis(trace.Apply)
-	}
 	for metric, total := range totals {
 		f[metric] = total / float64(len(m.Latencies))
+	}
+	for i, trace := range m.Traces {
+		if !m.Samples[i].Answered { // it counts with the time that it has waited
+			trace.Queue = m.Samples[i].Latency
+		}
+		n := float64(len(m.Traces))
+		f[inQueue] += millis(trace.Queue) / n
+		f[inNetwork] += millis(trace.Network) / n
+		f[inSync] += millis(trace.Sync) / n
+		f[inApply] += millis(trace.Apply) / n
 	}
 	return run, nil
 }
@@ -138,12 +142,14 @@ func simulate(_ context.Context, _ *request.Request, v Variant) (Run, error) {
 // simulatedThroughput returns the requests per second in a steady state or, with a fault, over the
 // whole run.
 func simulatedThroughput(w *sim.Workload, m *sim.Measurement) float64 {
-	if w.Rate > 0 && len(w.Faults) == 0 {
+	answered := float64(len(m.Latencies))
+	switch {
+	case w.Rate > 0 && len(w.Faults) == 0:
 		return load.Sustained(m.Samples, w.Rate)
+	case len(m.Latencies) < len(m.Samples):
+		return answered / (m.Elapsed + w.Grace).Seconds() // the run has waited that long in vain
+	case w.Rate > 0: // an outage has only delayed the arrivals, even if it lasted past the last one
+		return float64(w.Rate)
 	}
-	elapsed := m.Elapsed
-	if len(m.Latencies) < len(m.Samples) {
-		elapsed += w.Grace // the run has waited that long in vain
-	}
-	return float64(len(m.Latencies)) / elapsed.Seconds()
+	return answered / m.Elapsed.Seconds()
 }

@@ -121,13 +121,17 @@ func (d difference) change() string {
 	}
 }
 
-// sentence returns the change if it is clear, or the verdict otherwise.
+// sentence returns the change if it is clear, or the verdict otherwise. It stands beside several
+// latencies, so it names its percentile.
 func (d difference) sentence() string {
-	switch d.verdict {
-	case better:
-		return "▲ " + d.change()
-	case worse:
-		return "▼ " + d.change()
+	change := strings.Replace(d.change(), "latency", "p50", 1)
+	switch {
+	case d.verdict == better:
+		return "▲ " + change
+	case d.verdict == worse:
+		return "▼ " + change
+	case d.verdict == unclear && max(d.gain(), 1/d.gain()) > clearly:
+		return "the runs disagree"
 	}
 	return string(d.verdict)
 }

@@ -54,7 +54,7 @@ func DistributionText(sides []Latencies) string {
 			counts[i][scale.row(r.Millis)]++
 		}
 	}
-	return "Requests by latency:\n" + scale.lines(sides, func(side, row int) string {
+	return "Requests by latency, in all runs together:\n" + scale.lines(sides, func(side, row int) string {
 		count, all := counts[side][row], len(sides[side].Requests)
 		if count == 0 {
 			return ""
@@ -71,7 +71,7 @@ func TimelineText(sides []Latencies) string {
 	column := func(second float64) int { return min(textColumns-1, int(second*textColumns/seconds)) }
 	blank := func() []byte { return []byte(strings.Repeat(" ", textColumns)) }
 
-	text := "Slowest request over time (F: a fault begins or ends, E: an election, *: both):\n"
+	text := "Slowest request over time, in the first run (F: fault, E: election, *: both):\n"
 	text += scale.lines(sides, func(side, row int) string {
 		cells := blank()
 		for _, r := range sides[side].Requests {
