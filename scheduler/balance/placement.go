@@ -45,7 +45,7 @@ func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 		s := all.get(p.StoreID)
 		if slices.Contains(r.Learners, p.ID) { // an operator ended early
 			if s.lost {
-				return all.operator(r, "remove a learner from a lost store", s, nil)
+				return all.operator(r, "remove a learner from a drained or lost store", s, nil)
 			}
 			return all.operator(r, "promote a learner", nil, s)
 		}
@@ -169,7 +169,7 @@ func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *st
 			why := "balance regions"
 			switch {
 			case f.lost:
-				g.rescued, why = 1, "leave a lost store"
+				g.rescued, why = 1, "leave a drained or lost store"
 			case g.isolated > 0:
 				why = "separate replicas"
 			case g.isolated < 0 || !f.responds || !staysFuller(f, t, cost(r)):

@@ -150,6 +150,7 @@ func TestPageForgetsARemovedStore(t *testing.T) {
 	assert.Contains(t, p.enter("remove-store 1"), "drain it first")
 	p.enter("add-store", "drain 1")
 	p.Await(`state.regions[0].peers.every((peer) => peer.store !== 1)`)
+	p.Await(`$("log").textContent.includes("leave a drained or lost store")`)
 	p.Await(`select(1, 1), document.querySelector('[data-key="m"]').ariaDisabled === "true"`)
 	p.Await(`document.querySelector('[data-key="x"]')?.ariaDisabled === "false"`)
 	p.Click(`[data-key="x"]`)
