@@ -5,7 +5,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -140,10 +139,6 @@ func markComplete(t *testing.T, s course.Stage) {
 // settings that would break a module build.
 func makeIgnoresSettings(t *testing.T) {
 	t.Helper()
-	if _, err := exec.LookPath("make"); err != nil {
-		t.Log("there is no make")
-		return
-	}
 	command := exec.CommandContext(t.Context(), "make", "status")
 	command.Env = append(os.Environ(), "GO111MODULE=off", "GOFLAGS=-mod=vendor",
 		"GOWORK=/nowhere/go.work", "MAKEFLAGS=", "MAKELEVEL=")
@@ -266,18 +261,12 @@ func readFile(t *testing.T, name string) string {
 	return string(text)
 }
 
-// overlaid returns a space-separated list of the paths that labs overlay replaces.
+// overlaid returns the text of the file from labs overlay, which names the paths that it replaces.
 func overlaid(t *testing.T) string {
 	t.Helper()
 	out, err := typed(t, overlayCommand(), "")
 	require.NoError(t, err, out)
 	whose, path, _ := strings.Cut(out, "\n")
 	assert.Contains(t, whose, "reference code")
-	var parsed struct{ Replace map[string]string }
-	require.NoError(t, json.Unmarshal([]byte(readFile(t, strings.TrimSpace(path))), &parsed))
-	var names []string
-	for name := range parsed.Replace {
-		names = append(names, filepath.ToSlash(name))
-	}
-	return strings.Join(names, " ")
+	return readFile(t, strings.TrimSpace(path))
 }

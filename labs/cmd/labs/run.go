@@ -35,7 +35,7 @@ const traceDir = ".labs/traces"
 
 // runFlags holds the flags for the commands that run graded tests.
 type runFlags struct {
-	run        string // selects tests: see runFlags.only
+	run        string // selects tests: see selectTests
 	jobs       int
 	verbose    bool
 	race       bool
@@ -56,16 +56,6 @@ func (f *runFlags) add(c *cobra.Command) {
 		"write the report to this `file`, as described in labs/internal/report/schema/report.schema.json")
 	flags.StringVar(&f.junit, "junit", "", "write the report to this `file` as JUnit XML")
 	flags.StringVar(&f.gradescope, "gradescope", "", "write the report to this `file` as Gradescope's results.json")
-}
-
-// only returns the regular expression that selects the tests for --run, or nil if the flag is
-// unset.
-func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
-	var tests []course.Test
-	for _, s := range stages {
-		tests = append(tests, s.Tests...)
-	}
-	return selectTests(f.run, tests, "test")
 }
 
 // selectTests returns the regular expression for RUN, or nil if run is empty. A test name selects
@@ -190,7 +180,11 @@ func canMoveCursor(w io.Writer) bool {
 // runStages grades stages in a tree, then prints and records the results.
 func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlags,
 	opts grade.Options) (*grade.Report, error) {
-	only, err := f.only(opts.Stages)
+	var tests []course.Test
+	for _, s := range opts.Stages {
+		tests = append(tests, s.Tests...)
+	}
+	only, err := selectTests(f.run, tests, "test")
 	if err != nil {
 		return nil, err
 	}

@@ -134,8 +134,7 @@ func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 	}
 	assert.Equal(t, 0, pointsWith(17))
 	assert.Equal(t, 3, pointsWith(16)) // this runs last, so recording it would leave 3 points
-	_, err := os.Stat(filepath.Join(here.Root, ".labs/traces/clusters-seed17.trace"))
-	assert.NoError(t, err, "the trace was not kept")
+	assert.FileExists(t, filepath.Join(here.Root, ".labs/traces/clusters-seed17.trace"))
 	last, err := report.ReadLast(here.Root)
 	require.NoError(t, err)
 	assert.Zero(t, last.Lines(stages, func(course.Stage, grade.Fallback) string { return "" })[0].Points,
@@ -144,7 +143,6 @@ func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 
 func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 	stage := course.Stage{Tests: []course.Test{{Name: "TestTwo"}, {Name: "TestTwoMore"}, {Name: "TestNone"}}}
-	stages := []course.Stage{stage}
 	for pattern, want := range map[string][]string{
 		"":        {"TestTwo", "TestTwoMore", "TestNone"},
 		"TestTwo": {"TestTwo"},
@@ -153,8 +151,7 @@ func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 		"TestTwo,TestNone": {"TestTwo", "TestNone"},
 		"TestTwo TestNone": {"TestTwo", "TestNone"},
 	} {
-		f := runFlags{run: pattern}
-		re, err := f.only(stages)
+		re, err := selectTests(pattern, stage.Tests, "test")
 		require.NoError(t, err)
 		for _, test := range stage.Tests {
 			got := re == nil || re.MatchString(test.Name)
@@ -162,8 +159,7 @@ func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 		}
 	}
 	for _, pattern := range []string{"(", "TestTwoo", "TestTwo,TestNon", "TestTwo|TestNone,TestTypo", ","} {
-		f := runFlags{run: pattern}
-		_, err := f.only(stages)
+		_, err := selectTests(pattern, stage.Tests, "test")
 		assert.Error(t, err, "--run %q, no error", pattern)
 	}
 }

@@ -109,12 +109,11 @@ func TestReplayOfASoakFailure(t *testing.T) {
 		"60 seeds run in", ", 1 failures"} {
 		assert.Contains(t, out.String(), want)
 	}
-	record, err := os.ReadFile(filepath.Join(here.Root, file))
-	require.NoError(t, err)
+	record := readFile(t, filepath.Join(here.Root, file))
 	for _, want := range []string{"# replay: make project9a RUN=TestClusters SEED=17\n",
 		"# trace: .labs/soak/clusters-seed17.trace\n", "trace:    .labs/soak/clusters-seed17.trace",
 		"# picture: .labs/soak/clusters-seed17.html\n", "picture:  .labs/soak/clusters-seed17.html"} {
-		assert.Contains(t, string(record), want)
+		assert.Contains(t, record, want)
 	}
 
 	// Replay the trace as a graded test, and then with go test.

@@ -279,7 +279,7 @@ func (l *student) assertCounterexample(id, name, selection string) {
 
 func TestStudentIsToldTheRuleAndTheDecidingFact(t *testing.T) {
 	for _, c := range []struct{ id, mistake, test, says string }{
-		{"2ab", "rejection_does_not_step_back", "TestGeneratedCalls", `previously in \S+ with match \d+ and next \d+`},
+		{"2ab", "rejection_does_not_step_back", "TestGeneratedCalls", `before the call: \w+, match \d+, next \d+`},
 		{"2ac", "advance_covers_what_came_later", "TestInputBetweenReadyAndAdvance", "INV-2ac.7 is broken"},
 		{"3bc", "target_waits_for_prepare_merge", "TestVersionIsHigherThanBoth", "INV-3bc.6.*no merge has taken"},
 		{"3ca", "conf_version_decides", "TestResultSaysWhatHasChanged", "INV-3ca.2.*it is refused: stale"},

@@ -23,9 +23,12 @@ import (
 // gradeTwo grades one passing and one failing test and returns the error from grade.Run.
 func gradeTwo(t *testing.T, env ...string) error {
 	t.Helper()
-	_, err := grade.Run(t.Context(), grade.Options{
+	report, err := grade.Run(t.Context(), grade.Options{
 		Root: shared.root, Stages: []course.Stage{stage9a}, Only: regexp.MustCompile("^Test(Passes|Fails)$"), Env: env,
 	})
+	if err == nil {
+		assert.Equal(t, grade.Passed, find(t, report, "TestPasses").Outcome)
+	}
 	return err
 }
 
@@ -53,12 +56,7 @@ func TestStoredFlagsOfGoDoNotReachTheGrade(t *testing.T) {
 	sharedRun(t) // writes the tree to shared.root
 	settings := t.TempDir() + "/env"
 	require.NoError(t, os.WriteFile(settings, []byte("GOFLAGS=-no-such-flag\n"), 0o644))
-	report, err := grade.Run(t.Context(), grade.Options{
-		Root: shared.root, Stages: []course.Stage{stage9a}, Only: regexp.MustCompile("^TestPasses$"),
-		Env: []string{"GOENV=" + settings},
-	})
-	require.NoError(t, err)
-	assert.Equal(t, grade.Passed, find(t, report, "TestPasses").Outcome)
+	assert.NoError(t, gradeTwo(t, "GOENV="+settings))
 }
 
 func TestOnlyTheRaceDetectorNeedsACCompiler(t *testing.T) {

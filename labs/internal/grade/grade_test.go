@@ -211,7 +211,6 @@ func TestFingerprintChangesWithEveryPackageThatIsCompiled(t *testing.T) {
 // Two stages, with three tests each, use a program that hangs before its first test. The grader
 // must start only the first test in each stage, twice, and give the others the same outcome.
 func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
-	prerequisite.Long(t, "make proof STAGE=tools")
 	sharedRun(t)
 	asleep := course.Stage{ID: "9c", Project: 9, TestDir: "labs/tests/9c"}
 	for _, name := range []string{"TestNeverBegins", "TestNorThis", "TestNorThat"} {

@@ -9,24 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// texts returns the contents of the files as strings, with "<gone>" for a deleted file.
-func texts(f Files) map[string]string {
-	m := map[string]string{}
-	for p, content := range f {
-		m[p] = string(content)
-		if content == nil {
-			m[p] = "<gone>"
-		}
-	}
-	return m
-}
-
 func TestOverAppliesChanges(t *testing.T) {
 	base := Files{"a": []byte("1"), "b": []byte("2"), "c": {}}
 	changes := Files{"b": []byte("3"), "c": nil, "d": {}}
 	result := changes.Over(base)
-	want := map[string]string{"a": "1", "b": "3", "c": "<gone>", "d": ""}
-	assert.Equal(t, want, texts(result))
+	assert.Equal(t, Files{"a": []byte("1"), "b": []byte("3"), "c": nil, "d": {}}, result)
 	assert.Equal(t, changes, result.Changes(base))
 	assert.Equal(t, Files{"b": []byte("2"), "c": {}, "d": nil}, base.Changes(result))
 	assert.Equal(t, "2", string(base["b"]))
@@ -43,8 +30,7 @@ func TestEmptyFileIsNotDeleted(t *testing.T) {
 	f.Delete("sub/full")
 	require.NoError(t, f.WriteTo(dir))
 	got, _ = Read(dir)
-	assert.False(t, got.Has("sub/full"), "after the deletion: %v", texts(got))
-	assert.True(t, got.Has("empty"), "after the deletion: %v", texts(got))
+	assert.Equal(t, Files{"empty": {}}, got)
 }
 
 // Read skips .git, .labs, the top-level bin, another module, a very large file and a symlink.

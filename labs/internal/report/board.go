@@ -142,7 +142,10 @@ func boardWithin(w io.Writer, lines []Line, columns int) error {
 	t := table.New().Border(lipgloss.RoundedBorder()).BorderRow(false).
 		Headers("stage", "", "points", "time", "").
 		StyleFunc(func(row, col int) lipgloss.Style {
-			cell := st.renderer.NewStyle().Padding(0, 1).AlignHorizontal(align(col))
+			cell := st.renderer.NewStyle().Padding(0, 1)
+			if col == pointsColumn || col == timeColumn {
+				cell = cell.AlignHorizontal(lipgloss.Right)
+			}
 			isSum := row == len(lines)
 			switch {
 			case row == table.HeaderRow || isSum:
@@ -222,13 +225,6 @@ func boardTime(d time.Duration) string {
 		return "—"
 	}
 	return shortTime(d)
-}
-
-func align(col int) lipgloss.Position {
-	if col == pointsColumn || col == timeColumn {
-		return lipgloss.Right
-	}
-	return lipgloss.Left
 }
 
 // stateColour returns the colour for a line's points and state: s.good if the stage has passed;

@@ -197,14 +197,12 @@ func TestProgressFitsTheTerminal(t *testing.T) {
 		r := &grade.Report{
 			Stages: []grade.StageResult{{Stage: stage, Unimplemented: stubs, Tests: []grade.TestResult{test}}},
 		}
-		var out bytes.Buffer
-		report.NewProgress(&out, []course.Stage{stage}, nil, report.ProgressOptions{}).Finish(r)
-		require.NoError(t, report.Summary(&out, r))
-		for line := range strings.Lines(out.String()) {
+		out := finished(t, report.ProgressOptions{}, r, stage)
+		for line := range strings.Lines(out) {
 			assert.LessOrEqual(t, utf8.RuneCountInString(strings.TrimSuffix(line, "\n")), 80, line)
 		}
-		assert.Contains(t, out.String(), want)
-		assert.Contains(t, out.String(), "○ "+stubs[0])
+		assert.Contains(t, out, want)
+		assert.Contains(t, out, "○ "+stubs[0])
 	}
 }
 

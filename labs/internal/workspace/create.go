@@ -244,15 +244,12 @@ func download(ctx context.Context, files overlay.Files, logf func(string, ...any
 	}
 
 	// list lists all dependencies, which makes the go command download any missing modules unless
-	// GOPROXY is off. It returns the command's stderr output.
+	// GOPROXY is off. It returns the command's messages.
 	list := func(env ...string) ([]byte, error) {
-		cmd := exec.CommandContext(ctx, "go", "list", "-deps", "-test", "-f", "{{.ImportPath}}", "./...")
+		cmd := exec.CommandContext(ctx, "go", "list", "-deps", "-test", "-f", `{{""}}`, "./...")
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), env...)
-		var stderr bytes.Buffer
-		cmd.Stderr = &stderr
-		err := cmd.Run()
-		return stderr.Bytes(), err
+		return cmd.CombinedOutput()
 	}
 	const readOnly = "GOFLAGS=-mod=readonly -buildvcs=false" // git may reject a directory above dir
 	if _, err := list("GOPROXY=off", readOnly); err == nil {

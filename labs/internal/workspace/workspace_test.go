@@ -121,17 +121,11 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	require.NoError(t, err)
 	original, err := clone.Reference()
 	require.NoError(t, err)
-	assert.Empty(t, reference.Changes(original), "the packed reference differs in %v",
-		reference.Changes(original).Paths())
+	assert.Empty(t, reference.Changes(original).Paths())
 
 	// It compiles and doesn't mention where it was created.
 	shell(t, w, "GOPROXY=off go vet ./kv/... ./labs/...")
-	everything, err := overlay.Read(w.Root)
-	require.NoError(t, err)
-	for name, content := range everything {
-		assert.False(t, bytes.Contains(content, []byte(filepath.Dir(clone.Root))),
-			"%s names the machine's directories", name)
-	}
+	assert.NotContains(t, git(t, w.Root, "show", "--format="), filepath.Dir(clone.Root))
 }
 
 // logTo returns a function that appends lines to text.
@@ -149,8 +143,7 @@ func TestCreateWithoutGit(t *testing.T) {
 	output := ""
 	dir := filepath.Join(filepath.Dir(clone.Root), "workspace")
 	require.NoError(t, clone.Create(t.Context(), dir, Setup{From: "1a"}, logTo(&output)))
-	_, err = os.Stat(filepath.Join(dir, ".git"))
-	assert.Error(t, err)
+	assert.NoDirExists(t, filepath.Join(dir, ".git"))
 	assert.Contains(t, output, "git is not installed")
 	assert.True(t, find(t, dir).Student, "it is no workspace")
 }
@@ -198,8 +191,7 @@ func TestInterruptedCreateLeavesNoFiles(t *testing.T) {
 		entries, _ := os.ReadDir(dir)
 		assert.Empty(t, entries)
 	}
-	_, err := os.Stat(empty)
-	assert.NoError(t, err, "the directory that was there is gone")
+	assert.DirExists(t, empty)
 }
 
 // The student starts to work in another terminal while Create is waiting, and then interrupts it.
