@@ -72,7 +72,7 @@ func TestReadersPassLocksWithoutAChange(t *testing.T) {
 func TestMinCommitTSLetsAReaderPass(t *testing.T) {
 	script.Play(t, passes, `
 		prewrite 10 a=1 --min-commit=30 -> ok
-		get 29 a                       -> none
+		get 29 a                       -> none  (no rule)
 		get 30 a                       -> KeyIsLocked(10)  (no rule)`)
 }
 

@@ -186,7 +186,6 @@ func TestGeneratedQueues(t *testing.T) {
 			case "remove":
 				anyID := uint64(c.IntN(int(lastID) + 1))
 				id := explain.Pick(c, m.woken[key], anyID)
-				h.Rule = passedOn
 				h.expect(fmt.Sprint("remove ", id), m.remove(id, string(h.added[id].Key)))
 			default: // "locked"
 				m.holder[key], m.woken[key] = ts, 0

@@ -50,13 +50,6 @@ func play(t *testing.T, rule explain.Rule, script string) {
 		line = strings.TrimSpace(line)
 		if line != "" && !strings.HasPrefix(line, "#") {
 			command, want, _ := strings.Cut(line, "->")
-			h.Rule = rule
-			if strings.HasPrefix(command, "remove") && strings.Contains(want, "wakes") {
-				h.Rule = passedOn
-				if strings.Contains(want, "none") {
-					h.Rule = explain.NoRule
-				}
-			}
 			h.expect(strings.TrimSpace(command), cmp.Or(strings.TrimSpace(want), "ok"))
 		}
 	}
@@ -67,7 +60,14 @@ func (h *harness) expect(command string, wants ...string) string {
 	h.T.Helper()
 	h.Logf("%s", command)
 	got := h.do(strings.Fields(command))
-	h.Check(slices.Contains(wants, got), strings.Join(wants, " or "), "%s", got)
+	rule := h.Rule
+	if strings.HasPrefix(command, "remove") { // a rule requires only that the lock is passed on
+		rule = explain.NoRule
+		if got == "wakes none" {
+			rule = passedOn
+		}
+	}
+	h.Citing(rule).Check(slices.Contains(wants, got), strings.Join(wants, " or "), "%s", got)
 	return got
 }
 

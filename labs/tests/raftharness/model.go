@@ -344,9 +344,10 @@ func (m *member) stepped(msg *raft.Message) {
 			lead = msg.From
 			follows = true // it may campaign immediately
 		}
-		m.check(m.now.HardState.Term >= m.term && follows, "2aa.1", "a follower in term %d", m.term)
+		m.check(m.now.HardState.Term >= m.term && follows, onlyIf(msg.Force, "2aa.9")+"2aa.1",
+			"a follower in term %d", m.term)
 	case grantsPreVote && m.now.HardState.Vote != m.id: // a node that has won the pre-vote votes for itself
-		m.check(m.now.HardState.Term == m.term, "2aa.8",
+		m.check(m.now.HardState.Term == m.term, onlyIf(m.now.SoftState.State != raft.StateCandidate, "2aa.8"),
 			"it stays in term %d: a granted pre-vote carries a term that hasn't started", m.term)
 	}
 	m.steppedInTerm(msg, role, lead)
@@ -404,7 +405,7 @@ func (m *member) voteRequested(msg *raft.Message, lead uint64) {
 		m.waited = 0
 		m.overdue = 0
 	}
-	m.check(m.now.HardState.Vote == m.vote, rules, "vote %d", m.vote)
+	m.check(m.now.HardState.Vote == m.vote, onlyIf(!grant, rules), "vote %d", m.vote)
 	m.expect(rules, raft.Message{Type: raft.MsgVoteResp, To: msg.From, Reject: !grant})
 }
 
@@ -456,7 +457,7 @@ func (m *member) followLeader(msg *raft.Message) {
 // the commit index and isn't in the log.
 func (m *member) followSnapshot(snapshot *raft.Snapshot) {
 	meta := snapshot.Metadata
-	rules := "2ca.4"
+	rules := onlyIf(m.now.LastIndex < m.last() || m.now.HardState.Commit < m.commit, "2ca.4")
 	if meta.Index > m.commit && !m.holds(meta.Index, meta.Term) {
 		rules = "2ca.5"
 		m.log = slices.Clone(m.committed[:meta.Index+1])

@@ -192,7 +192,7 @@ func (m *member) transferRules() string {
 	switch to := m.now.Transferee; {
 	case to != raft.None && !m.conf.isVoter(to):
 		return "3aa.6 3ab.10"
-	case to != raft.None && m.transferTicks >= m.cfg.ElectionTicks:
+	case to != raft.None && to == m.before.Transferee && m.transferTicks >= m.cfg.ElectionTicks:
 		return "3aa.4"
 	}
 	return ""

@@ -6,7 +6,6 @@ package raftharness
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -207,8 +206,8 @@ func (m *member) compareCommitted(got []raft.Entry) {
 	isPrefix := n <= len(due) && slices.EqualFunc(got, due[:n], sameEntry)
 	progresses := n > 0 || len(due) == 0 || mayWait
 	fits := n <= 1 || size(got) <= m.cfg.MaxApplyBytes
-	m.check(isPrefix && progresses && fits, onlyIf(n > len(due), "5b.5")+"2ac.6",
-		"apply %v, or a prefix of that", entryList(due))
+	rules := onlyIf(n > len(due) && limit < m.commit && limit == m.durable, "2ac.7 5b.5") + onlyIf(progresses, "2ac.6")
+	m.check(isPrefix && progresses && fits, rules, "apply %v, or a prefix of that", entryList(due))
 	m.applying += uint64(n)
 }
 
@@ -261,28 +260,24 @@ func (m *member) compareMessage(msg *raft.Message, deferred bool) {
 			m.forwarded = m.forwarded[1:]
 		}
 	}
-	if rules := promiseRules(msg); rules != "" {
+	if isPromise(msg) {
 		m.check(deferred, "2ac.5 5b.2", "%v is deferred, not immediate", (*message)(msg))
-		m.checkExpected(msg, rules)
+		m.checkExpected(msg)
 	}
 }
 
-// promiseRules returns the rules for a message that makes a promise about its sender's disk, and ""
-// for any other message.
-func promiseRules(msg *raft.Message) string {
+// isPromise reports whether a message makes a promise about its sender's disk.
+func isPromise(msg *raft.Message) bool {
 	switch msg.Type {
 	case raft.MsgVote:
-		return "2aa.7"
+		return true
 	case raft.MsgVoteResp, raft.MsgPreVoteResp:
-		if !msg.Reject {
-			return "2aa.3"
-		}
+		return !msg.Reject
 	case raft.MsgAppResp:
-		if onlyTellsTerm := msg.Reject && msg.Index == 0; !onlyTellsTerm {
-			return "2ab.3 2ca.6 5a.3"
-		}
+		onlyTellsTerm := msg.Reject && msg.Index == 0
+		return !onlyTellsTerm
 	}
-	return ""
+	return false
 }
 
 // expects reports whether the model expects exactly this message.
@@ -293,7 +288,7 @@ func (m *member) expects(msg *raft.Message) bool {
 
 // checkExpected fails unless the model expects msg. The failure shows the message that was due
 // instead and cites the rule for the field that differs.
-func (m *member) checkExpected(msg *raft.Message, rules string) {
+func (m *member) checkExpected(msg *raft.Message) {
 	if m.expects(msg) {
 		return
 	}
@@ -301,9 +296,10 @@ func (m *member) checkExpected(msg *raft.Message, rules string) {
 		if e.Type != msg.Type || e.To != msg.To {
 			continue
 		}
+		rules := e.rules
 		switch {
 		case e.Type != raft.MsgAppResp:
-			rules = cmp.Or(e.rules, rules)
+			// Such a message has only one rule.
 		case e.Reject != msg.Reject:
 			rules = "2ab.1 2ca.6"
 		case e.Reject && e.Context != msg.Context:
@@ -317,7 +313,7 @@ func (m *member) checkExpected(msg *raft.Message, rules string) {
 		}
 		m.check(false, rules, "it sends %s, not %v", want, (*message)(msg))
 	}
-	m.check(false, rules, "it doesn't send %v to node %d (it sent %v)", msg.Type, msg.To, (*message)(msg))
+	m.check(false, "", "it doesn't send %v to node %d (it sent %v)", msg.Type, msg.To, (*message)(msg))
 }
 
 // covers reports whether msg is the expected message. If exact is false, an acknowledgement of a

@@ -184,9 +184,7 @@ func rulesOfRecord(s *regionmodel.State, got *region.Region) string {
 	_, isMerge := s.Command.(command.CommitMerge)
 	isChange := s.Entry.Type == raft.EntryConfChange
 	switch {
-	case isChange && !s.Effective:
-		return "3ba.4"
-	case isChange && !s.IsRegion(got):
+	case isChange && s.Effective && !s.IsRegion(got):
 		return "3ba.2"
 	case isSplit && !s.Effective:
 		return "3bb.4"
@@ -243,7 +241,10 @@ func (n *node) requirePairs(s *regionmodel.State, pairs regionmodel.Pairs, undef
 	violation := s.CheckPairs(pairs, undefined...)
 	rules := "2bb.9 5d.2"
 	if write, isWrite := s.Command.(command.Write); violation != nil && isWrite && write.Epoch != s.Epoch {
-		rules = "2bb.10 " + rules
+		rules = ""
+		if write.Epoch.Version != s.Epoch.Version {
+			rules = "2bb.10"
+		}
 		violation.Got += fmt.Sprintf("\nthe entry was proposed at epoch %v and applied at %v", write.Epoch, s.Epoch)
 	}
 	n.require(violation, rules)
@@ -334,7 +335,7 @@ func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
 	if w.outcome.Applied != nil {
 		return // the Repeat event appended it to the log again
 	}
-	n.require(w.outcome.RecordEffect(w.Name, after), "2bb.4 2bb.6")
+	n.require(w.outcome.RecordEffect(w.Name, after), "")
 
 	// A request with term 0 accepts any term, and one with the zero epoch any epoch.
 	inTerm := w.term == 0 || w.term == after.Entry.Term

@@ -104,7 +104,8 @@ func (n *node) checkLeaseEnded(h *regionmodel.History, m *replica.Message) {
 	transfers := m.Raft.Type == raft.MsgTimeoutNow && len(h.Last().Conf.Voters) > 2
 	mustEnd := transfers || m.Raft.Term > v.Term || n.mayLoseKeys(&v)
 	if mustEnd && v.LeaseUntil > n.Clock() {
-		n.fail("2ba.5 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] is sent", storetest.FormatMessage(m))
+		n.failf("2ba.5 2bc.9 3bb.8 3bc.3", "its lease ends before ["+storetest.FormatMessage(m)+"] is sent",
+			"it sends the message while it has the lease")
 	}
 }
 
@@ -145,7 +146,7 @@ func (n *node) readLogs() {
 		p := n.promised[h.ID]
 		log := n.logs[h.ID]
 		if h.HasMember(p.peer) && !p.KeptBy(log.Hard, log.Last.Index) {
-			n.failInvariant("durable", "2ba.3 2cc.12 3ba.10 3bb.10",
+			n.failInvariant("durable", "2ba.3 2cc.12 3bb.10",
 				"region %d's log keeps its promises: term %d, vote %d, entries up to %d",
 				h.ID, p.Term, p.Vote, p.Acked)
 		}

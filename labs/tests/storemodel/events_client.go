@@ -87,7 +87,7 @@ func (w *write) checkAnswer(a *replica.Answer) {
 	n := w.node
 	if a.Err != nil {
 		if !isUndetermined(a.Err) {
-			n.require(w.outcome.RecordRefusal(w.Name, a.Err), "2bb.6 2cc.13")
+			n.require(w.outcome.RecordRefusal(w.Name, a.Err), "2cc.13")
 		}
 		return
 	}

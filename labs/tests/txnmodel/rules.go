@@ -41,8 +41,10 @@ func (o outcome) rulesOfMissing(want error) string {
 		return "4e.3"
 	}
 	switch want {
-	case txn.ErrEmptyKey, txn.ErrKeyTooLarge, txn.ErrBadTimestamp, txn.ErrBadMutation:
+	case txn.ErrEmptyKey, txn.ErrKeyTooLarge, txn.ErrBadTimestamp:
 		return reported
+	case txn.ErrBadMutation: // a lock request has arrived after the prewrite
+		return "4e.3"
 	}
 	return ""
 }
