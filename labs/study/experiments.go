@@ -68,7 +68,7 @@ func quiet(w *sim.Workload) {
 	w.Duration = 2 * time.Second
 }
 
-// faults makes a workload run for at least six seconds with the given faults. Store 1 is the initial leader.
+// faults makes a workload run for at least six seconds with the given faults. Store 1 leads first.
 func faults(list ...sim.Decision) change {
 	return func(w *sim.Workload) {
 		w.Faults = list

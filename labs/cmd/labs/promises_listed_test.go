@@ -185,6 +185,21 @@ func TestOnlyARunOfSelectedTestsUsesChangesThatDoNotCount(t *testing.T) {
 		r, err := runStages(t.Context(), &out, c.open(c.dir), runFlags{run: run}, grade.Options{Stages: c.stages})
 		require.NoError(t, err)
 		assert.Equal(t, passes, r.Passed(), out.String())
-		assert.Equal(t, !passes, strings.Contains(out.String(), "labs/mine/mine.go"), out.String())
+		assert.Contains(t, out.String(), "labs/mine/mine.go")
+		last, err := report.ReadLast(c.dir)
+		require.NoError(t, err)
+		assert.Zero(t, last.Tests[c.stages[0].ID]["TestFirst"].Points, "make status shows what a grader gives")
 	}
+}
+
+func TestEditOfAnEmbeddedFileChangesTheFingerprint(t *testing.T) {
+	c := tinyWorkspace(t, 1)
+	c.save("kv/calc/table.go", "package calc\nimport _ \"embed\"\n//go:embed table.txt\nvar table string\n")
+	fingerprint := func(table string) string {
+		c.save("kv/calc/table.txt", table)
+		code, err := c.open(c.dir).Collect()
+		require.NoError(t, err)
+		return grade.Fingerprint(c.dir, code, c.stages[0], "")
+	}
+	assert.NotEqual(t, fingerprint("right"), fingerprint("wrong"))
 }

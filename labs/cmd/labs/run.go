@@ -215,6 +215,12 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		}
 		opts.Overlay = func(string) overlay.Files { return undo }
 	}
+	var edited []string
+	if here.Student && only != nil {
+		if edited, err = handin.UnusedSources(here, opts.Reference, opts.Stages); err != nil {
+			return nil, f.notGraded(err)
+		}
+	}
 	earlier := course.Before(here.Stages(), opts.Stages[0].ID)
 	opts.Debugging = only != nil && !last.PointsElsewhere(earlier, opts.Stages)
 
@@ -246,11 +252,14 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 			break
 		}
 	}
+	if len(edited) > 0 {
+		r.Notices = append(r.Notices, "make status ignores this run, because a grader won't use your "+edited[0])
+	}
 	progress.Finish(r)
 
-	// A run with other seeds (opts.Args) or with the race detector is not recorded, because a
-	// grader might give different points.
-	if len(opts.Args) > 0 || opts.Race {
+	// A run with other seeds (opts.Args), with the race detector or with edits that don't count is
+	// not recorded, because a grader might give different points.
+	if len(opts.Args) > 0 || opts.Race || len(edited) > 0 {
 		return r, cmp.Or(progress.Summary(r), f.writeReports(r))
 	}
 	removeOutputs(root, r)

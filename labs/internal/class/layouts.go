@@ -46,6 +46,7 @@ type student struct {
 	name    string // unique in the class
 	site    Layout // where id comes from, if that is Canvas or Moodle
 	id      string // the site's, if it has one
+	email   string // if the site names it
 	isLate  bool   // according to the site
 	upload  string // the name under which the site accepts feedback, if it does
 	entries []string
@@ -301,7 +302,7 @@ func gradescopeOwners(download fs.FS, top string, entries []string) (map[string]
 			entry += "/"
 		}
 		for _, s := range submission.Submitters {
-			owner := student{name: cmp.Or(s.Name, s.Email, name), id: cmp.Or(s.ID, s.Email)}
+			owner := student{name: cmp.Or(s.Name, s.Email, name), id: cmp.Or(s.ID, s.Email), email: s.Email}
 			owners[entry] = append(owners[entry], owner)
 		}
 	}
@@ -322,6 +323,7 @@ func group(owners map[string][]student, entries []string) (students []*student) 
 				namesakes[identity[0]]++
 			}
 			s := byIdentity[identity]
+			s.email = cmp.Or(s.email, owner.email)
 			s.isLate = s.isLate || owner.isLate
 			if s.upload == "" || isZip(entry) {
 				s.upload = owner.upload

@@ -132,7 +132,7 @@ func (s *sheet) match(students []*student) error {
 	if isMoodle {
 		id, name = s.find(siteID, 0), s.find(fullName, 1)
 	}
-	outOf := ""
+	outOf, form := "", amount
 	isListed := map[*student]bool{}
 	for i, row := range s.rows[1:] {
 		number := lastNumber.FindStringSubmatch(row[id])
@@ -143,7 +143,7 @@ func (s *sheet) match(students []*student) error {
 			continue
 		}
 		if isMoodle || slices.ContainsFunc(s.rows[0], maximum.MatchString) {
-			outOf = row[s.find(maximum, s.column+1)]
+			outOf, form = row[s.find(maximum, s.column+1)], moodleAmount
 		}
 		for _, owner := range students {
 			if !s.isRowOf(owner, row, number[1], letters(row[name])) {
@@ -167,7 +167,7 @@ func (s *sheet) match(students []*student) error {
 			s.unlisted = append(s.unlisted, owner.name)
 		}
 	}
-	return s.setMaximum(outOf)
+	return s.setMaximum(outOf, form)
 }
 
 // isRowOf reports whether a row with the site's id is a student's. Without an id from that site,
@@ -180,7 +180,8 @@ func (s *sheet) isRowOf(owner *student, row []string, id, name string) bool {
 		return owner.id == id && name != "" && strings.Contains(letters(owner.name), name)
 	}
 	for i, heading := range s.rows[0] {
-		if otherID.MatchString(heading) && strings.EqualFold(strings.TrimSpace(row[i]), cmp.Or(owner.id, owner.name)) {
+		isCell := func(id string) bool { return id != "" && strings.EqualFold(strings.TrimSpace(row[i]), id) }
+		if otherID.MatchString(heading) && (isCell(cmp.Or(owner.id, owner.name)) || isCell(owner.email)) {
 			return true
 		}
 	}
@@ -198,13 +199,16 @@ func letters(name string) string {
 // separator and the fraction.
 var amount = regexp.MustCompile(`^\s*(\d+(?:\D\d{3})*)(?:([.,])(\d\d?))?\s*$`)
 
+// moodleAmount is like amount for Moodle, which doesn't group thousands and allows more decimals.
+var moodleAmount = regexp.MustCompile(`^\s*(\d+)(?:([.,])(\d+))?\s*$`)
+
 var noDigit = regexp.MustCompile(`\D`)
 
-func (s *sheet) setMaximum(cell string) (err error) {
+func (s *sheet) setMaximum(cell string, form *regexp.Regexp) (err error) {
 	if strings.TrimSpace(cell) == "" {
 		return nil
 	}
-	m := amount.FindStringSubmatch(cell)
+	m := form.FindStringSubmatch(cell)
 	if m == nil {
 		return fmt.Errorf("the column's maximum is %q, which is not a number: grade the assignment in points", cell)
 	}

@@ -61,6 +61,15 @@ func TestSheetGetsOneColumnFilledIn(t *testing.T) {
 	}
 }
 
+func TestMoodlesMaximumMayHaveAnyNumberOfDecimals(t *testing.T) {
+	for _, outOf := range []string{"50", "50,000", "50.000", "50.00000"} {
+		opts := newClass(t, map[string]string{"Jane Doe_12_assignsubmission_file/a.zip": "right"})
+		text := "Identifier;Full name;Grade;Maximum grade\nParticipant 12;Jane Doe;;" + outOf
+		_, _, out := run(t, withSheet(t, opts, text, "Grade"))
+		assert.Contains(t, string(out[sheetFile]), "Jane Doe;50;", outOf)
+	}
+}
+
 func TestMoodleGroupDoesNotGetTheRowWithItsID(t *testing.T) {
 	opts := newClass(t, map[string]string{
 		"Jane Doe_12_assignsubmission_file/a.zip": "right", "Owls_13_assignsubmission_file/a.zip": "right",

@@ -3,8 +3,14 @@
 package handin
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/mod/modfile"
 
@@ -30,7 +36,44 @@ func AsGraded(w *workspace.Tree, stages []course.Stage) (undo overlay.Files, not
 	for _, p := range a.unused() {
 		undo[p] = a.course[p]
 	}
-	return undo, a.warnings(), nil
+	deleted := a.deleted(w.Root)
+	for _, p := range deleted {
+		undo[p] = a.course[p]
+	}
+	return undo, append(a.warnings(), grade.Notice("a grader restores the files that you deleted", deleted)...), nil
+}
+
+// UnusedSources returns the files that the stages' tests are built from, and that a grader would
+// replace or leave out. It is much faster than AsGraded.
+func UnusedSources(w *workspace.Tree, reference overlay.Files, stages []course.Stage) ([]string, error) {
+	a := newAssembly(reference, w.Stages())
+	var names []string
+	for _, s := range stages {
+		_, sources, _ := grade.Sources(w.Root, s.TestDir) // the build reports the same error
+		names = append(names, sources...)
+	}
+	files, err := overlay.ReadFiles(w.Root, names)
+	a.student = overlay.Files{}
+	for p, content := range files {
+		if !gofile.Within(p, studyDirs...) {
+			a.student[p] = withLF(content)
+		}
+	}
+	return a.unused(), err
+}
+
+// deleted returns the provided Go files that are missing from their packages in a workspace.
+func (a assembly) deleted(root string) (files []string) {
+	packages := goDirs(a.student)
+	for _, p := range a.course.Paths() {
+		isBuilt := gofile.IsSource(p) || path.Ext(p) == ".go" && gofile.Within(p, "labs/tests")
+		if isBuilt && !a.student.Has(p) && !a.fromStudent(p) && packages[strings.ToLower(path.Dir(p))] {
+			if _, err := os.Lstat(filepath.Join(root, p)); errors.Is(err, fs.ErrNotExist) {
+				files = append(files, p)
+			}
+		}
+	}
+	return files
 }
 
 // readWorkspace reads a workspace as the grader does.

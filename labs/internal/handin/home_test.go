@@ -65,6 +65,20 @@ func TestChangesThatDoNotCountAreUndoneAndNamed(t *testing.T) {
 	}
 }
 
+func TestRenamedProvidedFileIsRestored(t *testing.T) {
+	w := workIn(t, "1a", nil)
+	require.NoError(t, os.Rename(filepath.Join(w.Root, "kv/given/given.go"), filepath.Join(w.Root, "kv/given/my.go")))
+	_, notices := assertSameTrees(t, w)
+	assert.Contains(t, notices, "that you deleted: kv/given/given.go")
+}
+
+func TestUnreadableFolderDoesNotStopARun(t *testing.T) {
+	w := workIn(t, "1a", nil)
+	require.NoError(t, os.Mkdir(filepath.Join(w.Root, "volume"), 0))
+	_, _, err := handin.AsGraded(w, smallTable)
+	assert.NoError(t, err)
+}
+
 func TestEmbeddedFileCannotEnterAProvidedPackage(t *testing.T) {
 	files := map[string]string{"kv/more.go": embedding("given"), "kv/given/a.s": "TEXT"}
 	graded, notices := assertSameTrees(t, workIn(t, "1a", files))

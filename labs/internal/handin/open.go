@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"tinykv/labs/internal/overlay"
@@ -110,6 +111,7 @@ func Zip(files overlay.Files) ([]byte, error) {
 		// Unless the entry says that it comes from Unix, unzip takes its name for one in a DOS code
 		// page.
 		header := &zip.FileHeader{Name: p, Method: zip.Deflate}
+		header.Modified = time.Date(1980, 1, 2, 0, 0, 0, 0, time.UTC) // fixed, and valid in any time zone
 		header.SetMode(0o644)
 		w, err := archive.CreateHeader(header)
 		if err == nil {

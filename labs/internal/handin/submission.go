@@ -113,7 +113,11 @@ func readTree(tree fs.FS, root string) (*submission, error) {
 	others := map[string]treeEntry{} // by path
 	err := fs.WalkDir(tree, root, func(name string, d fs.DirEntry, err error) error {
 		if s.entries++; s.entries > maxEntries {
-			return errTooLarge
+			return fmt.Errorf("%w: move out large folders, such as %.200s", errTooLarge, path.Dir(name))
+		}
+		if errors.Is(err, fs.ErrPermission) && name != root { // such as a container's volume
+			s.ignored[mended(strings.TrimPrefix(name, root+"/"))] = "a folder that can't be read"
+			return fs.SkipDir
 		}
 		if err != nil || name == root {
 			return err
@@ -152,7 +156,9 @@ type treeEntry struct {
 }
 
 // toolFolders may be large, and hold nothing that a student has written.
-var toolFolders = []string{".git", workspace.Dir, ".idea", ".cache", ".venv", "__MACOSX", "vendor"}
+var toolFolders = []string{
+	".git", workspace.Dir, ".idea", ".cache", ".gocache", ".venv", "venv", "node_modules", "__MACOSX", "vendor",
+}
 
 // enter returns fs.SkipDir for a folder that can't hold code. Go looks for no packages in some
 // other folders, but it embeds files from them.
@@ -208,13 +214,16 @@ func (s *submission) read(p string, file treeEntry) error {
 		if s.bytes += len(content); s.bytes > maxTreeBytes {
 			return errTooLarge
 		}
-		if isGoOrBuildFile(path.Base(p)) { // the compiler ignores these carriage returns
-			content = bytes.ReplaceAll(content, []byte("\r\n"), []byte("\n"))
+		if isGoOrBuildFile(path.Base(p)) {
+			content = withLF(content)
 		}
 		s.files[p] = append([]byte{}, content...) // never nil, because nil means a deleted file
 	}
 	return nil
 }
+
+// withLF returns code without the carriage returns that the compiler ignores.
+func withLF(code []byte) []byte { return bytes.ReplaceAll(code, []byte("\r\n"), []byte("\n")) }
 
 // embedded returns those of the paths that the Go files in code embed.
 func embedded(code overlay.Files, paths []string) []string {

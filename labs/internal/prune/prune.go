@@ -105,7 +105,7 @@ func (g *graph) declare(d *declaration) {
 	switch decl := d.Decl.(type) {
 	case *ast.FuncDecl:
 		names = []string{decl.Name.Name}
-		if decl.Recv != nil {
+		if decl.Recv.NumFields() > 0 {
 			if decl.Name.IsExported() { // any package may call it through an interface
 				names = nil
 			}

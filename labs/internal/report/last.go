@@ -89,7 +89,14 @@ func (l *Last) Add(r *grade.Report, sources map[string]string, began time.Time) 
 			continue
 		}
 		// A result from the future just means that the clock was set back.
-		if at := l.Tests[t.Stage][t.Test].At; at.After(began) && !at.After(time.Now()) {
+		old := l.Tests[t.Stage][t.Test]
+		if old.At.After(began) && !old.At.After(time.Now()) {
+			continue
+		}
+		// A run of selected tests builds only part of the stage, so it doesn't settle whether the
+		// stage builds.
+		stillBroken := old.Outcome == grade.NotBuilt && old.Sources == sources[t.Stage]
+		if (t.Outcome == grade.NotBuilt || stillBroken) && slices.ContainsFunc(s.Tests, isNotRun) {
 			continue
 		}
 		if l.Tests[t.Stage] == nil {
@@ -106,6 +113,8 @@ func (l *Last) Add(r *grade.Report, sources map[string]string, began time.Time) 
 		}
 	}
 }
+
+func isNotRun(t grade.TestResult) bool { return t.Outcome == grade.NotRun }
 
 // Write writes the results to the tree at root.
 func (l *Last) Write(root string) error {

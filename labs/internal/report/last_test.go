@@ -42,6 +42,20 @@ func TestSlowRunDoesNotReplaceTheResultOfALaterRun(t *testing.T) {
 	assert.Zero(t, record(t, root, "2ba", failedResult, time.Unix(3, 0)).Points)
 }
 
+func TestSelectedRunDoesNotSettleWhetherAStageBuilds(t *testing.T) {
+	for old, selected := range map[grade.Outcome]grade.Outcome{
+		grade.Passed: grade.NotBuilt, grade.NotBuilt: grade.Passed,
+	} {
+		root := t.TempDir()
+		record(t, root, "2ba", grade.TestResult{Outcome: old}, time.Unix(1, 0))
+		last, err := report.ReadLast(root)
+		require.NoError(t, err)
+		tests := []grade.TestResult{{Stage: "2ba", Test: "TestAll", Outcome: selected}, {Outcome: grade.NotRun}}
+		last.Add(&grade.Report{Stages: []grade.StageResult{{Tests: tests}}}, nil, time.Unix(2, 0))
+		assert.Equal(t, old, last.Tests["2ba"]["TestAll"].Outcome)
+	}
+}
+
 func TestResultIsReplacedAfterTheClockWasSetBack(t *testing.T) {
 	root := t.TempDir()
 	record(t, root, "2ba", failedResult, time.Now().Add(time.Hour))

@@ -67,7 +67,9 @@ func tracked(root string) (overlay.Files, error) {
 		}
 	}
 	for _, name := range slices.Clone(names) { // git may track a pack's tests without its table
-		names = append(names, path.Join(path.Dir(name), PackFile))
+		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+			names = append(names, path.Join(dir, PackFile))
+		}
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !gofile.Within(name, topLevel...) })
 	slices.Sort(names)

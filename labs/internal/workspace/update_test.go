@@ -362,8 +362,9 @@ func TestWorkspaceGetsOnlyTheCoursesOwnFiles(t *testing.T) {
 	require.NoError(t, overlay.Files{
 		"midterm/pack.toml": secret, "midterm/model.go": secret, "grades/grades.csv": secret, "final.zip": secret,
 		"labs/tests/1a/exam/pack.toml": secret, "labs/tests/1a/exam/a_test.go": secret,
+		"labs/exam/pack.toml": secret, "labs/exam/engine/a_test.go": secret,
 	}.WriteTo(clone.Root))
-	shell(t, clone, "git init -q; git add -A; git rm -q --cached labs/tests/1a/exam/pack.toml")
+	shell(t, clone, "git init -q; git add -A; git rm -q --cached labs/tests/1a/exam/pack.toml labs/exam/pack.toml")
 	clone = find(t, clone.Root)
 
 	assert.Contains(t, update(t, clone, updated), "up to date")

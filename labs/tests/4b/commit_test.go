@@ -168,7 +168,7 @@ func TestVersionAtTheStartIsNoConflict(t *testing.T) {
 		prewrite 10 a=1                -> ok
 		commit 10 20 a                 -> ok
 		prewrite 20 a=2                -> ok  (no rule)
-		get 20 a                       -> KeyIsLocked(20)`)
+		get 20 a                       -> KeyIsLocked(20)  (no rule)`)
 }
 
 // Transaction 20 has only locked the key, without changing it. Its commit still conflicts with an
@@ -187,7 +187,7 @@ func TestOldVersionIsNoConflict(t *testing.T) {
 		prewrite 20 a=2                -> ok
 		commit 20 25 a                 -> ok
 		prewrite 30 a=3 b=3            -> ok
-		get 30 b                       -> KeyIsLocked(30)`)
+		get 30 b                       -> KeyIsLocked(30)  (no rule)`)
 }
 
 func TestInsertNeedsAKeyWithoutAValue(t *testing.T) {

@@ -14,7 +14,8 @@ import (
 // Package txnmodel runs random commands and compares each result with a model of the contracts.
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4b", 400, func(c *explain.Case) {
-		txnmodel.Run(c, "4b", waits, passes, conflicts, allOrNone, visible, stays, again, notBelow, insert, reported)
+		txnmodel.Run(c, txnmodel.Rules{Get: waits, Prewrite: conflicts, Commit: visible, Reported: reported,
+			Late: stays, Insert: insert, AllOrNone: allOrNone, Others: []explain.Rule{passes, again, notBelow}})
 	})
 }
 

@@ -14,7 +14,8 @@ import (
 // Package txnmodel runs random commands and compares each result with a model of the contracts.
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4c", 400, func(c *explain.Case) {
-		txnmodel.Run(c, "4c", likeGet, goesOn, gone, stays, others, primary, reported)
+		txnmodel.Run(c, txnmodel.Rules{Scan: likeGet, Rollback: gone, Status: primary, Resolve: others,
+			Reported: reported, Others: []explain.Rule{goesOn, stays}})
 	})
 }
 

@@ -20,7 +20,8 @@ import (
 // Package txnmodel runs random commands and compares each result with a model of the contracts.
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4e", 400, func(c *explain.Case) {
-		txnmodel.Run(c, "4e", exclusive, newest, ended, released, reported)
+		txnmodel.Run(c, txnmodel.Rules{Lock: newest, Unlock: released, Reported: reported,
+			Others: []explain.Rule{exclusive, ended}})
 	})
 }
 

@@ -58,7 +58,8 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 		if got != want {
 			h.Notes = draw(t, done, fmt.Sprintf("%s\nexpected: %s\ngot: %s", h.Rule.Headline(), want, got))
 		}
-		h.Check(got == want, cmp.Or(want, "nothing"), "%s", cmp.Or(got, "nothing"))
+		const empty = `"" (empty)`
+		h.Check(got == want, cmp.Or(want, empty), "%s", cmp.Or(got, empty))
 	}
 }
 

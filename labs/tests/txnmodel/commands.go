@@ -28,10 +28,11 @@ const (
 
 var keys = []string{"a", "b", "ab"}
 
-// Run runs one generated case on an empty store, and checks the commands that a stage grades. A
-// failure may cite one of the stage's rules.
-func Run(c *explain.Case, stage string, rules ...explain.Rule) {
-	s := newStore(c, stage, rules)
+// Run runs one generated case on an empty store, and checks the commands that the rules' stage
+// grades. A failure may cite one of the rules.
+func Run(c *explain.Case, rules Rules) {
+	stage := rules.stage()
+	s := newStore(c, stage, rules.all())
 	// The mix varies from case to case (swarm testing, Groce et al. 2012). A case with a single key
 	// builds up a long history. One with many async commits reaches the rare async commit states.
 	s.names = keys[:explain.Pick(c, 1, 1, 2, 3)]

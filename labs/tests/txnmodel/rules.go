@@ -5,10 +5,40 @@ package txnmodel
 
 import (
 	"errors"
+	"slices"
+	"strings"
 
+	"tinykv/internal/explain"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 )
+
+// Rules holds a handout's rules, by what they are about. A stage leaves out those that it lacks.
+// Hidden packs hold copies of the tests that fill in these fields.
+type Rules struct {
+	Get, Prewrite, Commit, Scan, Rollback, Status, Resolve, Lock, Unlock explain.Rule
+
+	// These are about a prewrite that arrives after its transaction has ended, that inserts a key,
+	// and that has several keys.
+	Late, Insert, AllOrNone explain.Rule
+
+	Reported explain.Rule // storage errors and invalid requests; each stage has this one
+	Others   []explain.Rule
+}
+
+// stage returns the stage that the rules belong to, such as "4b".
+func (r Rules) stage() string {
+	stage, _, _ := strings.Cut(strings.TrimPrefix(r.Reported.ID, "INV-"), ".")
+	return stage
+}
+
+func (r Rules) all() []explain.Rule {
+	all := append([]explain.Rule{
+		r.Get, r.Prewrite, r.Commit, r.Scan, r.Rollback, r.Status, r.Resolve, r.Lock, r.Unlock,
+		r.Late, r.Insert, r.AllOrNone, r.Reported,
+	}, r.Others...)
+	return slices.DeleteFunc(all, func(rule explain.Rule) bool { return rule.ID == "" })
+}
 
 // reported lists the rules about invalid requests and storage errors.
 const reported = "4b.10 4c.10 4e.9"
