@@ -48,13 +48,6 @@ func (t *table) add(label, note string, values ...float64) {
 	t.Rows = append(t.Rows, row{Label: label, Values: values, Note: note})
 }
 
-func (t *table) column(i int) (values []float64) {
-	for _, r := range t.Rows {
-		values = append(values, r.Values[i])
-	}
-	return values
-}
-
 func isMissing(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }
 
 // cells returns the table as text, with the headings in the first row and the notes in the last

@@ -460,6 +460,7 @@ func TestCommandsReturnClientErrors(t *testing.T) {
 		"move":         "1 2 3",
 		"merge":        "1 2",
 		"check":        "1",
+		"log":          "1",
 		"failpoint":    "1",
 		"import":       "pairs",
 	}

@@ -160,7 +160,7 @@ func TestCompletion(t *testing.T) {
 		"": "put get scan rscan delete delete-range cas ttl batch-get batch-put batch-delete checksum " +
 			"export import cf begin commit rollback lock mvcc " +
 			"status members stores drain undrain remove-store tso failpoint regions region split merge transfer " +
-			"add-peer remove-peer move check help quit",
+			"add-peer remove-peer move check log help quit",
 		"g":                  "get",
 		"del":                "delete delete-range",
 		"help sc":            "scan",
