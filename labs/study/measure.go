@@ -69,12 +69,8 @@ func (s sample) median(m Metric) float64 {
 	return either(math.IsNaN(values[0]), math.NaN(), (values[(n-1)/2]+values[n/2])/2)
 }
 
-// isOverloaded reports whether the cluster didn't keep up with the arrivals. An outage also delays
-// requests, so with a fault, only those that never got an answer count.
+// isOverloaded reports whether the cluster didn't keep up with the arrivals.
 func (s sample) isOverloaded() bool {
-	if len(s.variant.Faults) > 0 {
-		return s.variant.Rate > 0 && s.median(Unanswered) > 0
-	}
 	return s.median(Throughput)*clearly < float64(s.variant.Rate)
 }
 

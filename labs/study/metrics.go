@@ -148,8 +148,8 @@ func simulatedThroughput(w *sim.Workload, m *sim.Measurement) float64 {
 		return load.Sustained(m.Samples, w.Rate)
 	case len(m.Latencies) < len(m.Samples):
 		return answered / (m.Elapsed + w.Grace).Seconds() // the run has waited that long in vain
-	case w.Rate > 0: // an outage has only delayed the arrivals, even if it lasted past the last one
-		return float64(w.Rate)
+	case w.Rate > 0 && (m.Elapsed-m.LongestStall).Seconds() < clearly*w.Duration.Seconds():
+		return float64(w.Rate) // the outage has only delayed the arrivals, even if it outlasted them
 	}
 	return answered / m.Elapsed.Seconds()
 }

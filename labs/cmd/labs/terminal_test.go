@@ -210,10 +210,11 @@ func (w window) testFailure(t *testing.T) {
 	l.write("2ab", l.mistake("2ab", "previous_term_is_not_checked")...)
 	for command, want := range map[string]string{
 		"make project2ab": `(?s)INV-2ab.*expected:.*got:.*again:.*of 100 points`,
-		"make project2ab RUN=TestReplicationUnderFaults": `(?s)INV-2ab.*got:.*replay:.*points`,
+		"make project2ab RUN=TestReplicationUnderFaults": `(?s)fails: log-matching.*got:.*replay:.*points`,
 	} {
 		output := w.run(t, command)
 		assertFits(t, command, visible(output))
 		assert.Regexp(t, want, lastScreen(output), command)
+		assert.NotRegexp(t, "a grader (won't|restores)", visible(output), "the student has changed only exercises")
 	}
 }

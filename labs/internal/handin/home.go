@@ -47,7 +47,7 @@ func AsGraded(w *workspace.Tree, stages []course.Stage) (undo overlay.Files, not
 // replace or leave out. It is much faster than AsGraded.
 func UnusedSources(w *workspace.Tree, reference overlay.Files, stages []course.Stage) ([]string, error) {
 	a := newAssembly(reference, w.Stages())
-	var names []string
+	names := []string{"go.mod"}
 	for _, s := range stages {
 		_, sources, _ := grade.Sources(w.Root, s.TestDir) // the build reports the same error
 		names = append(names, sources...)
@@ -66,8 +66,8 @@ func UnusedSources(w *workspace.Tree, reference overlay.Files, stages []course.S
 func (a assembly) deleted(root string) (files []string) {
 	packages := goDirs(a.student)
 	for _, p := range a.course.Paths() {
-		isBuilt := gofile.IsSource(p) || path.Ext(p) == ".go" && gofile.Within(p, "labs/tests")
-		if isBuilt && !a.student.Has(p) && !a.fromStudent(p) && packages[strings.ToLower(path.Dir(p))] {
+		wasProvided := path.Ext(p) == ".go" && workspace.IsHandedOut(p)
+		if wasProvided && !a.student.Has(p) && !a.fromStudent(p) && packages[strings.ToLower(path.Dir(p))] {
 			if _, err := os.Lstat(filepath.Join(root, p)); errors.Is(err, fs.ErrNotExist) {
 				files = append(files, p)
 			}

@@ -229,7 +229,7 @@ var breakages = map[string]breakage{
 				}`},
 		},
 		want: []string{
-			"off_by_two, make project1a prints 68 lines",
+			" lines, more than ",
 			"names $TMPDIR/traces/run.txt, which does not exist",
 		},
 	},

@@ -96,7 +96,7 @@ func (l *Last) Add(r *grade.Report, sources map[string]string, began time.Time) 
 		// A run of selected tests builds only part of the stage, so it doesn't settle whether the
 		// stage builds.
 		stillBroken := old.Outcome == grade.NotBuilt && old.Sources == sources[t.Stage]
-		if (t.Outcome == grade.NotBuilt || stillBroken) && slices.ContainsFunc(s.Tests, isNotRun) {
+		if (t.Outcome == grade.NotBuilt || stillBroken) && len(s.Tests) < len(s.Stage.Tests) {
 			continue
 		}
 		if l.Tests[t.Stage] == nil {
@@ -113,8 +113,6 @@ func (l *Last) Add(r *grade.Report, sources map[string]string, began time.Time) 
 		}
 	}
 }
-
-func isNotRun(t grade.TestResult) bool { return t.Outcome == grade.NotRun }
 
 // Write writes the results to the tree at root.
 func (l *Last) Write(root string) error {

@@ -50,8 +50,11 @@ func TestSelectedRunDoesNotSettleWhetherAStageBuilds(t *testing.T) {
 		record(t, root, "2ba", grade.TestResult{Outcome: old}, time.Unix(1, 0))
 		last, err := report.ReadLast(root)
 		require.NoError(t, err)
-		tests := []grade.TestResult{{Stage: "2ba", Test: "TestAll", Outcome: selected}, {Outcome: grade.NotRun}}
-		last.Add(&grade.Report{Stages: []grade.StageResult{{Tests: tests}}}, nil, time.Unix(2, 0))
+		one := grade.StageResult{
+			Stage: course.Stage{ID: "2ba", Tests: []course.Test{{Name: "TestAll"}, {Name: "TestOther"}}},
+			Tests: []grade.TestResult{{Stage: "2ba", Test: "TestAll", Outcome: selected}},
+		}
+		last.Add(&grade.Report{Stages: []grade.StageResult{one}}, nil, time.Unix(2, 0))
 		assert.Equal(t, old, last.Tests["2ba"]["TestAll"].Outcome)
 	}
 }
