@@ -229,7 +229,7 @@ var breakages = map[string]breakage{
 				}`},
 		},
 		want: []string{
-			" lines, more than ",
+			"off_by_two, make project1a prints 69 lines",
 			"names $TMPDIR/traces/run.txt, which does not exist",
 		},
 	},
