@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -244,20 +243,30 @@ func (c *class) summarize(r *grade.Report) *result {
 	return summary
 }
 
-// excuses returns a note for each earlier stage that makes tests fail which earn their points.
+// excuses returns a note for each cause outside a stage that makes tests fail which earn their
+// points.
 func (c *class) excuses(s grade.StageResult) (notes []string) {
-	tests, points := map[string]int{}, map[string]int{} // by the stage at fault
+	var causes []grade.Blame
+	tests, points := map[grade.Blame]int{}, map[grade.Blame]int{}
 	for _, t := range s.Tests {
 		if t.Blame.Stage != "" && t.Points > 0 {
-			tests[t.Blame.Stage]++
-			points[t.Blame.Stage] += t.Points
+			if tests[t.Blame]++; tests[t.Blame] == 1 {
+				causes = append(causes, t.Blame)
+			}
+			points[t.Blame] += t.Points
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(tests)) {
-		note := fmt.Sprintf("%s fails %d of its tests because of a mistake in %s, and keeps their %d points",
-			s.Stage.ID, tests[id], id, points[id])
-		if !slices.ContainsFunc(c.Stages, func(graded course.Stage) bool { return graded.ID == id }) {
-			note += fmt.Sprintf(": %s is not graded, so the mistake costs nothing", id)
+	for _, blame := range causes {
+		cause := "because of a mistake in " + blame.Stage
+		if blame.Shared {
+			cause = "only together with the student's " + blame.Stage + " (the mistake may be in either)"
+		} else if blame.OrEarlier {
+			cause += " or an earlier stage"
+		}
+		note := fmt.Sprintf("%s fails %d of its tests %s, and keeps their %d points",
+			s.Stage.ID, tests[blame], cause, points[blame])
+		if !slices.ContainsFunc(c.Stages, func(graded course.Stage) bool { return graded.ID == blame.Stage }) {
+			note += fmt.Sprintf(": %s is not graded, so the mistake may cost nothing", blame.Stage)
 		}
 		notes = append(notes, note)
 	}

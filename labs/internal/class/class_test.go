@@ -53,6 +53,7 @@ func newClass(t *testing.T, entries map[string]string) Options {
 				"right":   {Outcome: grade.Passed, Points: 200},
 				"wrong":   {Outcome: grade.Failed, Points: 33},
 				"excused": {Outcome: grade.Failed, Points: 200, Blame: grade.Blame{Stage: "2aa"}},
+				"shared":  {Outcome: grade.Failed, Points: 200, Blame: grade.Blame{Stage: "2aa", Shared: true}},
 				"slow":    {Outcome: grade.NotRun},
 			}[answer]
 			return &grade.Report{Interrupted: answer == "slow", Stages: []grade.StageResult{
@@ -87,9 +88,10 @@ func TestClassThatWasCutShortIsNotGraded(t *testing.T) {
 }
 
 func TestTableSaysWhichStageExcusesAFailure(t *testing.T) {
-	_, _, out := run(t, newClass(t, map[string]string{"a.zip": "excused"}))
+	_, _, out := run(t, newClass(t, map[string]string{"a.zip": "excused", "b.zip": "shared"}))
 	assert.Contains(t, string(out[TableFile]),
 		"3aa fails 1 of its tests because of a mistake in 2aa, and keeps their 200 points: 2aa is not graded")
+	assert.Contains(t, string(out[TableFile]), "only together with the student's 2aa (the mistake may be in either)")
 }
 
 func TestOnlyWhatIsNewOrChangedIsGraded(t *testing.T) {

@@ -250,6 +250,9 @@ func siteOwner(entry string, layout Layout) (owner student, ok bool) {
 		return student{}, false
 	}
 	upload := strings.ReplaceAll(m[1], "_", "-") + entry[len(m[1]):]
+	if !isZip(entry) { // Canvas needs only the ids, so the extension can say what the feedback is
+		upload += ".txt"
+	}
 	return student{name: cmp.Or(m[1], m[3]), site: Canvas, id: m[3], isLate: m[2] != "", upload: upload}, true
 }
 

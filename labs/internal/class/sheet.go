@@ -25,6 +25,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"tinykv/labs/internal/overlay"
+
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
@@ -57,7 +59,8 @@ func readSheet(file, column string, students []*student) (*sheet, error) {
 	if err != nil || !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New(`it is not text in UTF-8: use the site's file as it is, or save it as "CSV UTF-8"`)
 	}
-	s, err := parseSheet(text, column)
+	// A spreadsheet on a Mac may end each line with a carriage return alone.
+	s, err := parseSheet(bytes.ReplaceAll(overlay.WithLF(text), []byte("\r"), []byte("\n")), column)
 	if err != nil {
 		return nil, err
 	}
@@ -125,12 +128,30 @@ func (s *sheet) find(heading *regexp.Regexp, usual int) int {
 
 var lastNumber = regexp.MustCompile(`(\d+)\s*$`)
 
+// reformatted matches an id that a spreadsheet has saved as 12.0, 1,234 or 2.03E+07.
+var reformatted = regexp.MustCompile(`^\s*\d+(([.,'\p{Zs}]\d+)+|([.,]\d+)?[Ee]\+?\d+)\s*$`)
+
+// checkIDs returns an error if a column has such an id. It may have lost digits, and the site
+// wouldn't recognize it in an import.
+func (s *sheet) checkIDs(column int) error {
+	for _, row := range s.rows[1:] {
+		if reformatted.MatchString(row[column]) {
+			return fmt.Errorf("a spreadsheet has reformatted the ids in the column %q, as in %.40q: use the site's "+
+				"file as it is", s.rows[0][column], row[column])
+		}
+	}
+	return nil
+}
+
 // match finds each student's row, and the column's maximum.
 func (s *sheet) match(students []*student) error {
 	isMoodle := slices.ContainsFunc(students, func(owner *student) bool { return owner.site == moodle })
 	id, name := s.find(siteID, 1), s.find(fullName, 0)
 	if isMoodle {
 		id, name = s.find(siteID, 0), s.find(fullName, 1)
+	}
+	if err := s.checkIDs(id); err != nil {
+		return err
 	}
 	outOf, form := "", amount
 	isListed := map[*student]bool{}
@@ -160,6 +181,11 @@ func (s *sheet) match(students []*student) error {
 		}
 	}
 	if len(s.owners) == 0 {
+		for i, heading := range s.rows[0] {
+			if err := s.checkIDs(i); err != nil && otherID.MatchString(heading) {
+				return err
+			}
+		}
 		return errors.New("it has none of the students in the download: export both from the same assignment")
 	}
 	for _, owner := range students {

@@ -61,6 +61,13 @@ func TestSheetGetsOneColumnFilledIn(t *testing.T) {
 	}
 }
 
+func TestSheetMayHaveAnyLineEnds(t *testing.T) {
+	for _, end := range []string{"\r", "\r\n"} {
+		_, _, out := run(t, withSheet(t, newClass(t, canvasClass), "ID,Grade"+end+"12,"+end+"13,", "Grade"))
+		assert.Equal(t, "\ufeffID,Grade\r\n12,200\r\n13,33\r\n", string(out[sheetFile]), "%q", end)
+	}
+}
+
 func TestMoodlesMaximumMayHaveAnyNumberOfDecimals(t *testing.T) {
 	for _, outOf := range []string{"50", "50,000", "50.000", "50.00000"} {
 		opts := newClass(t, map[string]string{"Jane Doe_12_assignsubmission_file/a.zip": "right"})
@@ -81,12 +88,15 @@ func TestMoodleGroupDoesNotGetTheRowWithItsID(t *testing.T) {
 
 func TestUnusableSheetIsExplainedBeforeGrading(t *testing.T) {
 	for text, want := range map[string]string{
-		"ID,Name\n12,Jane":              `no column "Grade": give --column one of ["ID" "Name"]`,
-		"ID,Grade (1),Grade (2)\n12,,":  "both match",
-		"ID,Grade\n12,\n12,":            "exactly one row",
-		"ID,Grade\n99,":                 "none of the students",
-		"ID,Grade,Name\n12,,\xd5\xc5":   "UTF-8",
-		"ID,Grade,Maximum grade\n12,,A": "not a number",
+		"ID,Name\n12,Jane":                  `no column "Grade": give --column one of ["ID" "Name"]`,
+		"ID,Grade (1),Grade (2)\n12,,":      "both match",
+		"ID,Grade\n12,\n12,":                "exactly one row",
+		"ID,Grade\n12.0,":                   `reformatted the ids in the column "ID", as in "12.0"`,
+		"ID;Grade\n1,012;":                  "reformatted",
+		"ID,SIS User ID,Grade\n9,2.03E+07,": "reformatted",
+		"ID,Grade\n99,":                     "none of the students",
+		"ID,Grade,Name\n12,,\xd5\xc5":       "UTF-8",
+		"ID,Grade,Maximum grade\n12,,A":     "not a number",
 	} {
 		_, err := Run(t.Context(), withSheet(t, newClass(t, canvasClass), text, "Grade"))
 		assert.ErrorContains(t, err, want)
@@ -97,6 +107,7 @@ func TestUploadHasOnlyFeedbackUnderTheSitesNames(t *testing.T) {
 	_, _, out := run(t, newClass(t, map[string]string{
 		"team_1_12_901_submission.zip": "right", "team_2_13_902_submission.zip": "right",
 		"Bo Li_7_assignsubmission_file/a.zip": "wrong", "cy.zip": "right",
+		"di_114_903_code.rar": "wrong",
 	}))
 	unzip := func(packed []byte) overlay.Files {
 		archive, err := zip.NewReader(bytes.NewReader(packed), int64(len(packed)))
@@ -110,11 +121,12 @@ func TestUploadHasOnlyFeedbackUnderTheSitesNames(t *testing.T) {
 	}
 	files := unzip(out[uploadFile])
 	assert.Equal(t, []string{
-		"Bo Li_7_assignsubmission_file_feedback.txt", "cy.txt", "team-1_12_901_submission.zip",
-		"team-2_13_902_submission.zip",
+		"Bo Li_7_assignsubmission_file_feedback.txt", "cy.txt", "di_114_903_code.rar.txt",
+		"team-1_12_901_submission.zip", "team-2_13_902_submission.zip",
 	}, files.Paths())
 	assert.Equal(t, overlay.Files{feedbackFile: out["team_1/feedback.txt"]},
 		unzip(files["team-1_12_901_submission.zip"]))
 	assert.Equal(t, out["cy/feedback.txt"], files["cy.txt"])
+	assert.Equal(t, out["di/feedback.txt"], files["di_114_903_code.rar.txt"])
 	assert.NotContains(t, string(files["cy.txt"]), "Secret")
 }
