@@ -50,7 +50,7 @@ func addOutline(out io.Writer, here *workspace.Tree, reference overlay.Files, s 
 		return err
 	}
 	// Outline would replace a file that it doesn't see, such as one with a build constraint.
-	own, err := overlay.ReadFiles(here.Root, s.Files())
+	own, err := overlay.ReadText(here.Root, s.Files())
 	if err != nil {
 		return err
 	}

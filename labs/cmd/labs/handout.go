@@ -12,6 +12,7 @@ import (
 	"tinykv/internal/screen"
 	"tinykv/labs/internal/hint"
 	"tinykv/labs/internal/markdown"
+	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/translation"
 	"tinykv/labs/internal/workspace"
 )
@@ -49,7 +50,7 @@ func readHandout(here *workspace.Tree, english string) (handout, error) {
 	if err != nil {
 		return h, fmt.Errorf("read the handout: %w", err)
 	}
-	h.text = string(text)
+	h.text = string(overlay.WithLF(text))
 	h.words = hint.LanguageOf(h.text)
 	h.outdated = h.file != english && translation.IsOutdated(tree, english, text)
 	return h, nil

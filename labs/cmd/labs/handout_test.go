@@ -19,7 +19,7 @@ func translatedTree(t *testing.T, followed string) *workspace.Tree {
 	here := &workspace.Tree{Root: t.TempDir()}
 	stamp := "<!-- translated from 1a.md, version " + translation.Version([]byte(followed)) + " -->\n"
 	require.NoError(t, overlay.Files{
-		"labs/handouts/1a.md": []byte("# The engine\n"),
+		"labs/handouts/1a.md": []byte("# The engine\r\n"), // as Windows saves it
 		"labs/handouts/1b.md": []byte("# The service\n"),
 		"labs/handouts/1a.zh.md": []byte(stamp + "# 存储引擎\n\n## 提示\n\n### 提示 1a.1：为什么？\n\n" +
 			"<details><summary>启发</summary>因为</details>\n<details><summary>思路</summary>想一想</details>\n"),

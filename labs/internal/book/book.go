@@ -24,6 +24,7 @@ import (
 	"tinykv/internal/style"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/hint"
+	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/translation"
 	"tinykv/labs/scene"
 )
@@ -364,14 +365,19 @@ func (b *builder) readChapter(c *chapter, l language) (err error) {
 	if !b.has(c.File) {
 		c.File = c.Source
 	}
-	if c.Text, err = fs.ReadFile(b.tree, c.File); err != nil {
+	if c.Text, err = b.readPage(c.File); err != nil {
 		return err
 	}
-	c.Text = forBook(c.Text)
 	c.Title = title(c.Text)
 	c.Outdated = c.File != c.Source && translation.IsOutdated(b.tree, c.Source, c.Text)
 	b.linkGivenCode(c)
 	return b.addWalkthroughs(c)
+}
+
+// readPage returns a Markdown file as the book shows it.
+func (b *builder) readPage(file string) ([]byte, error) {
+	text, err := fs.ReadFile(b.tree, file)
+	return forBook(overlay.WithLF(text)), err
 }
 
 // addWalkthroughs adds a stage's collapsed walkthroughs if the chapter is its handout.

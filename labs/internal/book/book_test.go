@@ -292,3 +292,9 @@ func TestTextWithoutLinesStaysText(t *testing.T) {
 	page := string(pages["doc/first.html"])
 	assert.Contains(t, page, "<pre>leader 1/1 2/1\n</pre>")
 }
+
+func TestPageWithCRLFLooksTheSame(t *testing.T) {
+	const page = "# First\n\n```console\none> get a\n1\n```\n"
+	saved := build(t, map[string]string{"doc/first.md": strings.ReplaceAll(page, "\n", "\r\n")})
+	assert.Equal(t, build(t, map[string]string{"doc/first.md": page})["doc/first.html"], saved["doc/first.html"])
+}

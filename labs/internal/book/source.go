@@ -111,11 +111,11 @@ func (b *builder) addSource(source string) error {
 
 // renderFile returns a Markdown file as HTML.
 func (b *builder) renderFile(c chapter, l language) (string, error) {
-	text, err := fs.ReadFile(b.tree, c.Source)
+	text, err := b.readPage(c.Source)
 	if err != nil {
 		return "", err
 	}
-	c.Text = forBook(text)
+	c.Text = text
 	content, _, err := b.render(c, l)
 	return content, err
 }

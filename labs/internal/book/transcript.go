@@ -37,7 +37,7 @@ func transcript(code string) string {
 	var isTyped bool   // of the latest line
 	var isContinued bool
 	for line := range strings.Lines(code) {
-		line = strings.TrimRight(line, "\r\n")
+		line = strings.TrimSuffix(line, "\n")
 		shown := "" // the line's prompt
 		switch match := prompt.FindStringSubmatch(line); {
 		case endWord != "":

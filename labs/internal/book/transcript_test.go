@@ -16,7 +16,7 @@ func TestTranscriptMarksWhatIsTyped(t *testing.T) {
 		"$ cat <<<word\nword\n":                  {":cat <<<word"},
 		"tinykv*> put a <<b\nOK\n":               {"tinykv:put a <<b"},
 		"mysql 2> SELECT\n    -> 1;\n1\n -> x\n": {"mysql:SELECT", "mysql:1;"},
-		"one> get a\r\n1\r\ntwo> get <b>\r\n":    {"one:get a", "two:get <b>"},
+		"one> get a\n1\ntwo> get <b>\n":          {"one:get a", "two:get <b>"},
 	} {
 		var got []string
 		for _, match := range typed.FindAllStringSubmatch(transcript(code), -1) {

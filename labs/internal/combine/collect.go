@@ -103,7 +103,7 @@ func (c *Code) readDir(root, dir string) (changed []*source, err error) {
 	if err != nil {
 		return nil, err
 	}
-	files, err := overlay.ReadFiles(root, names)
+	files, err := overlay.ReadText(root, names)
 	if err != nil {
 		return nil, err
 	}

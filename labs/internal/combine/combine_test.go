@@ -1,6 +1,7 @@
 package combine
 
 import (
+	"bytes"
 	"fmt"
 	"go/ast"
 	"go/format"
@@ -401,4 +402,9 @@ func TestOnlyChangedNamesAndTypesAreRedeclared(t *testing.T) {
 		student := packageA(map[string]string{"two": two}).Over(handedOut)
 		assert.Equal(t, want, fmt.Sprint(collect(t, student).Redeclared(handedOut)), two)
 	}
+}
+
+func TestCRLFIsNoEdit(t *testing.T) {
+	saved := overlay.Files{"a/two.go": bytes.ReplaceAll(reference["a/two.go"], []byte("\n"), []byte("\r\n"))}
+	assert.False(t, collect(t, saved.Over(reference)).IsEdited(stage2))
 }

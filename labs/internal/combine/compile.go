@@ -197,7 +197,7 @@ func (s *source) symbolAt(line, column int) (innermost *symbol) {
 	if line < 1 || line > len(lines) {
 		return nil
 	}
-	width := len(bytes.TrimRight(lines[line-1], " \t\r\n"))
+	width := len(bytes.TrimRight(lines[line-1], " \t\n"))
 	offset := len(bytes.Join(lines[:line-1], nil)) + min(cmp.Or(column, width), width) - 1
 	for _, candidate := range s.symbols {
 		if candidate.contains(offset) {

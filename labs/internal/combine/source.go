@@ -311,7 +311,7 @@ func (s *symbol) meaning() string {
 	} else if s.kind != broken {
 		at = s.file.bare(s.node)
 	}
-	text := string(bytes.ReplaceAll(s.file.text[at.from:at.to], []byte("\r"), nil))
+	text := string(s.file.text[at.from:at.to])
 	mayBeDotImported := func(id *ast.Ident) bool { return at.contains(s.file.offset(id.Pos())) && id.IsExported() }
 	for _, other := range s.file.symbols {
 		if other.kind != imported {

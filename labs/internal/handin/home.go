@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -52,13 +53,9 @@ func UnusedSources(w *workspace.Tree, reference overlay.Files, stages []course.S
 		_, sources, _ := grade.Sources(w.Root, s.TestDir) // the build reports the same error
 		names = append(names, sources...)
 	}
-	files, err := overlay.ReadFiles(w.Root, names)
-	a.student = overlay.Files{}
-	for p, content := range files {
-		if !gofile.Within(p, studyDirs...) {
-			a.student[p] = withLF(content)
-		}
-	}
+	files, err := overlay.ReadText(w.Root, names)
+	maps.DeleteFunc(files, func(p string, _ []byte) bool { return gofile.Within(p, studyDirs...) })
+	a.student = files
 	return a.unused(), err
 }
 

@@ -3,7 +3,6 @@
 package handin
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -215,15 +214,12 @@ func (s *submission) read(p string, file treeEntry) error {
 			return errTooLarge
 		}
 		if isGoOrBuildFile(path.Base(p)) {
-			content = withLF(content)
+			content = overlay.WithLF(content)
 		}
 		s.files[p] = append([]byte{}, content...) // never nil, because nil means a deleted file
 	}
 	return nil
 }
-
-// withLF returns code without the carriage returns that the compiler ignores.
-func withLF(code []byte) []byte { return bytes.ReplaceAll(code, []byte("\r\n"), []byte("\n")) }
 
 // embedded returns those of the paths that the Go files in code embed.
 func embedded(code overlay.Files, paths []string) []string {

@@ -62,7 +62,7 @@ var (
 func Parse(stage, handout string) ([]Hint, error) {
 	p := parser{stage: stage, words: LanguageOf(handout)}
 	for i, line := range strings.Split(handout, "\n") {
-		if err := p.line(strings.TrimRight(line, "\r")); err != nil {
+		if err := p.line(line); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}

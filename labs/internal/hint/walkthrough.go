@@ -12,6 +12,7 @@ import (
 
 	"tinykv/internal/screen"
 	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
 )
 
 // Walkthrough holds the steps, formulas and examples for one entry point. A stage's walkthroughs
@@ -36,7 +37,7 @@ func ReadWalkthroughs(tree fs.FS, s course.Stage) ([]Walkthrough, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the walkthroughs: %w", err)
 	}
-	return ParseWalkthroughs(s, string(text))
+	return ParseWalkthroughs(s, string(overlay.WithLF(text)))
 }
 
 // ParseWalkthroughs returns the walkthroughs in the text of a stage's file. It returns an error if
@@ -55,7 +56,7 @@ func ParseWalkthroughs(s course.Stage, text string) (all []Walkthrough, err erro
 		case strings.TrimSpace(body) == "":
 			return nil, fmt.Errorf("%s: the walkthrough for %s is empty", s.Walkthroughs(), name)
 		}
-		all = append(all, Walkthrough{Stage: s.ID, Function: s.Functions[i], Text: strings.Trim(body, "\r\n")})
+		all = append(all, Walkthrough{Stage: s.ID, Function: s.Functions[i], Text: strings.Trim(body, "\n")})
 	}
 	return all, nil
 }

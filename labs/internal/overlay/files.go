@@ -204,6 +204,21 @@ func ReadFiles(root string, names []string) (Files, error) {
 	return files, nil
 }
 
+// ReadText is like ReadFiles, for files whose line ends don't matter. See WithLF.
+func ReadText(root string, names []string) (Files, error) {
+	files, err := ReadFiles(root, names)
+	for name, text := range files {
+		files[name] = WithLF(text)
+	}
+	return files, err
+}
+
+// WithLF returns code or a page with Unix line ends. Whatever reads a file that an editor may have
+// saved calls it, so that nothing else has to know about carriage returns. The result is never nil.
+func WithLF(text []byte) []byte {
+	return append([]byte{}, bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))...)
+}
+
 // maxSourceBytes distinguishes source files from binaries.
 const maxSourceBytes = 4 << 20
 

@@ -197,7 +197,7 @@ var anyComment = regexp.MustCompile(`//.*|(?s:/\*.*?\*/)`)
 
 // blankFunction matches a formatted function named _ whose body has lines of its own. A workspace
 // may have such a stub from an earlier release, whose make solution renamed a stub that had moved.
-var blankFunction = regexp.MustCompile(`(?ms)^func (\([^)]*\) )?_\([^{]*\{\r?$.*?^\}`)
+var blankFunction = regexp.MustCompile(`(?ms)^func (\([^)]*\) )?_\([^{]*\{$.*?^\}`)
 
 func hasStub(text string, s course.Stage, function string) bool {
 	if strings.Contains(text, " _(") { // the regular expression is slow
@@ -265,7 +265,7 @@ func Read(root string, stages ...course.Stage) (overlay.Files, error) {
 		}
 	}
 	slices.Sort(names)
-	files, err := overlay.ReadFiles(root, slices.Compact(names))
+	files, err := overlay.ReadText(root, slices.Compact(names))
 	maps.DeleteFunc(files, func(name string, _ []byte) bool {
 		isBuilt, err := build.Default.MatchFile(filepath.Join(root, path.Dir(name)), path.Base(name))
 		return err == nil && !isBuilt // the compiler will report the error

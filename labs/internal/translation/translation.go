@@ -13,6 +13,8 @@ import (
 	"io/fs"
 	"regexp"
 	"strings"
+
+	"tinykv/labs/internal/overlay"
 )
 
 // Locale returns the language of the user's locale as an ISO 639-1 code: "zh" for zh_CN.UTF-8. The
@@ -53,5 +55,5 @@ func Followed(translation []byte) string {
 // IsOutdated reports whether an English page in the tree has changed since it was translated.
 func IsOutdated(tree fs.FS, page string, translation []byte) bool {
 	text, err := fs.ReadFile(tree, page)
-	return err != nil || Followed(translation) != Version(text)
+	return err != nil || Followed(translation) != Version(overlay.WithLF(text))
 }
