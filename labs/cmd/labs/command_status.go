@@ -28,7 +28,7 @@ Runs with SEED or RACE=1 don't count.
 A project whose stages are all in the same state gets one row, unless you are working on it. If you
 name projects or stages, each of their stages gets a row, and the functions to write are listed.
 
-"edited since" means that code which the stage's tests compile has changed since the last run,
+"* edited since" means that code which the stage's tests compile has changed since the last run,
 including the code of earlier stages. Code for later stages counts only if the stage uses it.
 
 "from the reference" means that the workspace starts at a later stage. Results are not committed, so
@@ -66,7 +66,7 @@ since then. Run the stage again to see whether that bug is gone.`,
 			if cmd.Flags().NArg() == 0 {
 				err = printOverview(out, lines)
 			} else {
-				err = errors.Join(report.Board(out, lines), printStubs(out, stages, here.Unimplemented))
+				err = errors.Join(printBoard(out, lines, ""), printStubs(out, stages, here.Unimplemented))
 			}
 			if err != nil {
 				return err
@@ -90,14 +90,27 @@ since then. Run the stage again to see whether that bug is gone.`,
 
 // printOverview prints the board for the whole course, folded to fit on one screen.
 func printOverview(out io.Writer, lines []report.Line) error {
-	if err := report.Board(out, report.FoldProjects(lines)); err != nil {
-		return err
-	}
 	example := lines[0]
 	if next, ok := report.Next(lines); ok {
 		example = next
 	}
-	_, err := fmt.Fprintf(out, "for details on a project or stage: make status STAGE=%s\n", example.Stage)
+	details := "for details on a project or stage: make status STAGE=" + example.Stage
+	return printBoard(out, report.FoldProjects(lines), details)
+}
+
+// printBoard prints a board, and a footer if there is one. An edited stage gets a star that the
+// footer explains, because the words would take the room of all titles.
+func printBoard(out io.Writer, lines []report.Line, footer string) error {
+	lines, legend := slices.Clone(lines), ""
+	for i, l := range lines {
+		if l.Note == report.EditedSince {
+			lines[i].Stage, lines[i].Note, legend = l.Stage+"*", "", "* "+report.EditedSince
+		}
+	}
+	err := report.Board(out, lines)
+	if footer = strings.Trim(legend+"; "+footer, "; "); footer != "" {
+		fmt.Fprintln(out, footer)
+	}
 	return err
 }
 

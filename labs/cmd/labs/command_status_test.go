@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
 
@@ -56,4 +57,15 @@ func TestStatusListsStubs(t *testing.T) {
 	require.NoError(t, err)
 	want := "not implemented in 1b:\n  Get in b.go\n  Put in b.go\nand 3 more in 2a, 2b: make status STAGE=...\n"
 	assert.Equal(t, want, out.String())
+}
+
+func TestEditedStageLeavesRoomForTheTitles(t *testing.T) {
+	line := report.Line{
+		Stage: "2ab", Title: "A title of thirty characters..", State: "31 of 32 tests", Note: report.EditedSince,
+		Points: 90, MaxPoints: 100,
+	}
+	var out strings.Builder
+	require.NoError(t, printOverview(&out, []report.Line{line}))
+	assert.Regexp(t, `(?s)2ab\* .*`+line.Title+`.*\n\* edited since; for details`, out.String())
+	assertFits(t, "the board", out.String())
 }
