@@ -6,7 +6,7 @@
 //	                       └── takes no frame while that many run           └── all that are ready go into one frame
 //
 // The frames, receive and send methods implement the receiver, the loop and the sender,
-// respectively. Gets and puts may share a worker: see batch_gets.go and batch_puts.go.
+// respectively. Gets and puts may share a worker: see batch_job.go.
 //
 // The client needs no limit of its own, because a full stream slows it down. While streamRequests
 // requests are in flight, the loop accepts no more frames. The receiver then stops receiving, and
@@ -22,7 +22,6 @@ import (
 	"errors"
 	"io"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -64,14 +63,14 @@ func (s *Server) BatchCommands(stream batchStream) error {
 		server:    s,
 		stream:    stream,
 		inFlight:  make(chan struct{}, streamRequests),
-		jobs:      make(chan func()),
+		tasks:     make(chan func()),
 		responses: make(chan pendingResponse, frameResponses),
 	}
 	sent := make(chan error, 1)
 	go func() { sent <- b.send() }()
 	err := b.receive()
 	b.running.Wait()
-	close(b.jobs)
+	close(b.tasks)
 	close(b.responses)
 	// After a lost response, the client must not get StreamDrained, or it would retry a request
 	// that has already taken effect.
@@ -82,9 +81,9 @@ func (s *Server) BatchCommands(stream batchStream) error {
 type batchSession struct {
 	server    *Server
 	stream    batchStream
-	running   sync.WaitGroup // counts the jobs that have not finished
+	running   sync.WaitGroup // counts the tasks that have not finished
 	inFlight  chan struct{}  // one element per in-flight request
-	jobs      chan func()    // unbuffered: passes a job to an idle worker
+	tasks     chan func()    // unbuffered: passes a task to an idle worker
 	workers   atomic.Int64   // number of workers started so far
 	responses chan pendingResponse
 }
@@ -95,7 +94,6 @@ type pendingRequest struct {
 	command frameCommand
 	rc      *kvrpcpb.Context // the command's
 	limit   *sharedLimit
-	ctx     context.Context // limit.ctx, or derived from it
 }
 
 // pendingResponse is a response that hasn't been sent yet.
@@ -166,8 +164,8 @@ func (b *batchSession) start(frame *batchFrame) error {
 	defer func() { limit.release() }()
 	var gets, puts []pendingRequest
 	startBatches := func() {
-		b.startByRegion(puts, b.runPuts)
-		b.startByRegion(gets, b.runGets)
+		b.startJobs(puts, (*job).runPuts)
+		b.startJobs(gets, (*job).runGets)
 		gets, puts = nil, nil
 	}
 	defer startBatches()
@@ -187,56 +185,38 @@ func (b *batchSession) start(frame *batchFrame) error {
 			limit.release()
 			limit = newSharedLimit(ctx, millis)
 		}
-		p := pendingRequest{frame.GetRequestIds()[i], c, rc, limit.share(), limit.ctx}
+		p := pendingRequest{frame.GetRequestIds()[i], c, rc, limit.share()}
 		switch {
 		case b.server.readyForSnapshot(req):
 			gets = append(gets, p)
 		case b.server.readyForSharedWrite(req):
 			puts = append(puts, p)
 		default:
-			b.assign(func() { b.run(p) })
+			b.startAlone(p)
 		}
 	}
 	return nil
 }
 
-// startByRegion starts one job for each region's requests, and passes them to runBatch if there are
-// several. A job has at most as many requests as a client puts in a frame.
-func (b *batchSession) startByRegion(requests []pendingRequest, runBatch func([]pendingRequest)) {
-	slices.SortStableFunc(requests, func(p, q pendingRequest) int {
-		return cmp.Compare(p.rc.GetRegionId(), q.rc.GetRegionId())
-	})
-	for len(requests) > 0 {
-		end := 1
-		for end < min(len(requests), frameResponses) && requests[end].rc.GetRegionId() == requests[0].rc.GetRegionId() {
-			end++
-		}
-		batch := requests[:end]
-		requests = requests[end:]
-		if len(batch) == 1 {
-			b.assign(func() { b.run(batch[0]) })
-		} else {
-			b.assign(func() { runBatch(batch) })
-		}
-	}
-}
+// startAlone runs a request on a worker of its own.
+func (b *batchSession) startAlone(p pendingRequest) { b.assign(func() { b.run(b.server, p) }) }
 
-// assign hands a job to an idle worker or starts a new one. The loop or another job may call it.
-// The first callWorkers workers live until the stream ends; later ones exit after one job. Reusing
+// assign hands a task to an idle worker or starts a new one. The loop or another task may call it.
+// The first callWorkers workers live until the stream ends; later ones exit after one task. Reusing
 // a goroutine saves time because its stack has already grown.
-func (b *batchSession) assign(job func()) {
+func (b *batchSession) assign(task func()) {
 	b.running.Add(1)
 	select {
-	case b.jobs <- job:
+	case b.tasks <- task:
 		return
 	default:
 	}
 	stays := b.workers.Add(1) <= callWorkers
 	go func() {
-		job()
+		task()
 		b.running.Done()
 		if stays {
-			for next := range b.jobs {
+			for next := range b.tasks {
 				next()
 				b.running.Done()
 			}
@@ -244,15 +224,10 @@ func (b *batchSession) assign(job func()) {
 	}()
 }
 
-// run executes one request and queues its response.
-func (b *batchSession) run(p pendingRequest) {
-	resp, held := b.server.dispatch(p.ctx, p.command)
-	b.respond(p, resp, held)
-}
-
-// respond ends a request. It doesn't wait for room in the queue of responses, because its caller
-// may hold a snapshot, and the client may never read.
-func (b *batchSession) respond(p pendingRequest, resp *batchResponse, held *reservation) {
+// run executes one request on s and queues its response. It doesn't wait for room in the queue,
+// because its caller may hold a snapshot, and the client may never read.
+func (b *batchSession) run(s *Server, p pendingRequest) {
+	resp, held := s.dispatch(p.limit.ctx, p.command)
 	p.limit.release()
 	if resp == nil {
 		<-b.inFlight

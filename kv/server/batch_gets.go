@@ -1,26 +1,16 @@
-// Request batching: a frame's point gets for one region run as one job, on one snapshot. See
-// doc/optimizations/request-batching.md.
-//
-// Each get still goes through its own handler, so it has its own errors, deadline and metrics. The
-// handler finds the shared snapshot through sharingStorage.
+// Request batching for point gets: those of a job read one snapshot.
 
 package server
 
 import (
 	"context"
 	"errors"
-	"sync/atomic"
-	"time"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/server/fastcommit"
 	"tinykv/kv/txn"
 	"tinykv/proto/kvrpcpb"
 )
-
-// batchPatience is how long a job may keep its gets waiting. A get takes microseconds, unless it
-// waits for a lock, a fast commit, memory or the disk.
-const batchPatience = time.Millisecond
 
 var errWouldWait = errors.New("the request would have to wait")
 
@@ -49,88 +39,51 @@ func (s *Server) readyForSnapshot(req *batchRequest) bool {
 	return err == nil && !s.fastCommits.MustWait(get.GetContext().GetRegionId(), read)
 }
 
-// runGets runs gets one after another, on one snapshot. If the store has no lease, or once
-// batchPatience has passed, those that haven't started run concurrently instead, each on a snapshot
-// of its own.
-func (b *batchSession) runGets(gets []pendingRequest) {
-	var started atomic.Int64
-	unstarted := func(yield func(pendingRequest) bool) {
-		for {
-			i := int(started.Add(1)) - 1
-			if i >= len(gets) || !yield(gets[i]) {
-				return
-			}
-		}
-	}
-	b.running.Add(1) // the stream must not end before disband has run
-	disband := func() {
-		defer b.running.Done()
-		for p := range unstarted {
-			b.assign(func() { b.run(p) })
-		}
-	}
-	timer := time.AfterFunc(batchPatience, disband)
-
-	if shared := b.server.share(gets); shared != nil {
-		defer shared.Snapshot.Close()
-		for p := range unstarted {
-			shared.offered = true
-			p.ctx = context.WithValue(p.ctx, sharedKey{}, shared)
-			b.run(p)
-		}
-	}
-	if timer.Stop() {
-		disband()
-	}
-}
-
-// share returns a snapshot for several gets in one region, or nil if each must take its own.
-func (s *Server) share(gets []pendingRequest) *sharedSnapshot {
-	defer s.logPanic("LocalSnapshot")
-	contexts := make([]*kvrpcpb.Context, len(gets))
-	for i, p := range gets {
+// runGets runs the job's gets on one snapshot. It runs none if the store has no lease.
+func (j *job) runGets() {
+	s := j.session.server
+	contexts := make([]*kvrpcpb.Context, len(j.requests))
+	for i, p := range j.requests {
 		contexts[i] = p.rc
 	}
-	now := s.now()
-	snap, admit := s.batching.LocalSnapshot(contexts)
-	if snap == nil {
-		return nil
+	shared := &sharedSnapshot{Storage: s.storage, now: s.now, takenAt: s.now()}
+	if shared.snapshot, shared.admit = s.batching.LocalSnapshot(contexts); shared.snapshot == nil {
+		return
 	}
-	return &sharedSnapshot{Snapshot: snap, admit: admit, now: now}
+	defer shared.snapshot.Close()
+
+	j.server.storage = shared
+	for p := range j.unstarted {
+		shared.offered = true
+		j.session.run(&j.server, p)
+	}
 }
 
-// sharedSnapshot is the snapshot of one job. Only that job's goroutine uses it.
+// sharedSnapshot is the Storage of a job's gets.
 type sharedSnapshot struct {
-	engine.Snapshot
-	admit   func() error // see batchingStorage
-	now     uint64       // Server.now, from just before the snapshot was taken
-	offered bool         // the current get hasn't taken it yet
-}
-
-// Close does nothing, because the next get needs the snapshot.
-func (*sharedSnapshot) Close() error { return nil }
-
-// sharedKey is the context key for a get's sharedSnapshot.
-type sharedKey struct{}
-
-// sharingStorage is the Storage that handlers use.
-type sharingStorage struct {
 	Storage
-	now func() uint64 // Server.now
+	snapshot engine.Snapshot
+	admit    func() error  // see batchingStorage
+	now      func() uint64 // Server.now
+	takenAt  uint64        // now, just before the snapshot was taken
+	offered  bool          // the current get hasn't taken the snapshot yet
 }
 
-// Snapshot returns the shared snapshot to a get in a job, but only once: a get that has waited for
-// a lock needs a newer one. It doesn't return it in a later second either, because a raw get must
-// not compare an old snapshot with a newer time; see raw_read.go.
-func (s sharingStorage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
-	if shared, ok := ctx.Value(sharedKey{}).(*sharedSnapshot); ok && shared.offered {
-		shared.offered = false
-		if shared.now == s.now() {
-			if err := shared.admit(); err != nil {
-				return nil, err
-			}
-			return shared, nil
-		}
+// Snapshot returns the shared snapshot, but only once to each get: one that has waited for a lock
+// needs a newer one. It doesn't return it in a later second either, because a raw get must not
+// compare an old snapshot with a newer time; see raw_read.go.
+func (s *sharedSnapshot) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
+	if !s.offered || s.now() != s.takenAt {
+		return s.Storage.Snapshot(ctx, rc)
 	}
-	return s.Storage.Snapshot(ctx, rc)
+	s.offered = false
+	if err := s.admit(); err != nil {
+		return nil, err
+	}
+	return borrowedSnapshot{s.snapshot}, nil
 }
+
+// borrowedSnapshot is a snapshot that its user can't close, because the next get needs it.
+type borrowedSnapshot struct{ engine.Snapshot }
+
+func (borrowedSnapshot) Close() error { return nil }

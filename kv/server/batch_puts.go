@@ -1,29 +1,25 @@
-// Request batching: a frame's small puts for one region run as one job, and share one write and so
-// one Raft log entry. See doc/optimizations/request-batching.md.
+// Request batching for small puts: those of a job share one write, and so one Raft log entry. They
+// are concurrent, so they may take effect at the same instant.
 //
-// The puts are concurrent, so they may take effect at the same instant. If the shared write fails
-// and has no effect, each put runs on its own and gets its own error.
+// A put's handler must not return before the shared write has ended, but that write needs the later
+// puts first. So each put's call to Write runs the next put, and the last one writes for all:
+//
+//	put a ─► Write ─► put b ─► Write ─► put c ─► Write ─► Storage.Write(a, b, c)
 
 package server
 
 import (
-	"cmp"
+	"context"
 	"errors"
-	"math"
-	"slices"
-	"time"
 
+	"tinykv/kv/engine"
 	"tinykv/kv/region"
-	"tinykv/kv/region/regionpb"
 	"tinykv/proto/kvrpcpb"
-	"tinykv/proto/tikvpb"
 )
 
 // maxBatchedPutBytes limits the key and value of a put that shares a write. A larger put gains
 // little, and a full batch must stay far below the size limit of a log entry.
 const maxBatchedPutBytes = 4 << 10
-
-var errDifferentTargets = errors.New("the puts have different targets")
 
 // readyForSharedWrite reports whether a request is a small put that wouldn't keep others waiting
 // for its latch.
@@ -35,80 +31,64 @@ func (s *Server) readyForSharedWrite(req *batchRequest) bool {
 	return len(put.GetKey())+len(put.GetValue()) <= maxBatchedPutBytes && !s.latches.SharedMustWait(put.GetKey())
 }
 
-// runPuts runs puts for one region as one write, or else each on its own.
-func (b *batchSession) runPuts(puts []pendingRequest) {
-	start := time.Now()
-	err := b.server.writeTogether(puts)
+// runPuts runs the job's puts with one write. It latches all their keys at once, because a put that
+// waited for a latch while the earlier puts held theirs could deadlock.
+func (j *job) runPuts() {
+	keys := make([][]byte, len(j.requests))
+	for i, p := range j.requests {
+		keys[i] = p.command.request.GetRawPut().GetKey()
+	}
+	release, err := j.server.latches.Shared(j.requests[0].limit.ctx, keys...)
+	if err != nil {
+		return // each put runs on its own, and gets its own error
+	}
+	defer release()
+
+	shared := &sharedWrite{Storage: j.server.storage, job: j}
+	j.server.storage, j.server.latches = shared, nil
+	shared.runRest()
+}
+
+// sharedWrite is the Storage of a job's puts.
+type sharedWrite struct {
+	Storage
+	job      *job
+	batch    engine.Batch
+	earliest context.Context // no put may be proposed after its own deadline
+	written  bool
+	err      error // the result of the write
+}
+
+// runRest runs the puts that haven't started.
+func (w *sharedWrite) runRest() {
+	for p := range w.job.unstarted {
+		w.job.session.run(&w.job.server, p)
+	}
+}
+
+// Write adds a put's batch to the shared write and returns its result. If that write fails and has
+// no effect, Write writes the batch on its own, so that each put gets its own error.
+func (w *sharedWrite) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
+	w.batch.Append(batch)
+	if w.earliest == nil || endsBefore(ctx, w.earliest) {
+		w.earliest = ctx
+	}
+	w.runRest()
+	if !w.written {
+		w.written = true
+		w.err = w.Storage.Write(w.job.server.batching.CountingEachOp(w.earliest), rc, &w.batch)
+	}
+
 	// After an undetermined write, a second one could overwrite another client's later put.
-	if _, isUndetermined := errors.AsType[*region.UndeterminedError](err); err != nil && !isUndetermined {
-		for _, p := range puts {
-			b.assign(func() { b.run(p) })
-		}
-		return
+	if _, isUndetermined := errors.AsType[*region.UndeterminedError](w.err); w.err == nil || isUndetermined {
+		return w.err
 	}
-
-	took := time.Since(start)
-	for _, p := range puts {
-		b.server.metrics.observe(string(p.command.field.Name()), took, err, p.command.message)
-		resp := &kvrpcpb.RawPutResponse{}
-		if err != nil {
-			setError(resp.ProtoReflect(), err, p.command.message)
-		}
-		b.respond(p, &batchResponse{Cmd: &tikvpb.BatchCommandsResponse_Response_RawPut{RawPut: resp}}, nil)
-	}
+	return w.Storage.Write(ctx, rc, batch)
 }
 
-// writeTogether writes puts atomically. It applies the limits of [Server.serve] to each of them.
-func (s *Server) writeTogether(puts []pendingRequest) error {
-	defer s.logPanic("RawPut")
-	first := puts[0].command.request.GetRawPut()
-	all := &kvrpcpb.RawBatchPutRequest{Context: first.GetContext(), Cf: first.GetCf()}
-	entered := 0
-	defer func() {
-		for range entered {
-			s.leave()
-		}
-	}()
-	for _, p := range puts {
-		put := p.command.request.GetRawPut()
-		if targetOf(put) != targetOf(first) {
-			return errDifferentTargets
-		}
-		if !s.enter() {
-			return errTooManyRequests
-		}
-		entered++
-		all.Pairs = append(all.Pairs, &kvrpcpb.KvPair{Key: put.GetKey(), Value: put.GetValue()})
-		all.Ttls = append(all.Ttls, put.GetTtl())
-	}
-	if err := s.checkRoom(all); err != nil {
-		return err
-	}
-
-	// No put may be proposed after its own deadline.
-	millis := func(p pendingRequest) uint64 { return cmp.Or(p.limit.millis, math.MaxUint64) }
-	earliest := slices.MinFunc(puts, func(p, q pendingRequest) int { return cmp.Compare(millis(p), millis(q)) })
-	_, err := s.RawBatchPut(s.batching.CountingEachOp(earliest.ctx), all)
-	return err
-}
-
-// putTarget holds what puts for one region must have in common to share a write: everything that a
-// store checks, apart from the pair and the deadline.
-type putTarget struct {
-	clusterID, term uint64
-	storeID, peerID uint64
-	epoch           region.Epoch
-	api             kvrpcpb.APIVersion
-	onFullDisk      kvrpcpb.DiskFullOpt
-	cf              string
-}
-
-func targetOf(put *kvrpcpb.RawPutRequest) putTarget {
-	rc := put.GetContext()
-	return putTarget{
-		clusterID: rc.GetClusterId(), term: rc.GetTerm(),
-		storeID: rc.GetPeer().GetStoreId(), peerID: rc.GetPeer().GetId(),
-		epoch: regionpb.ToEpoch(rc.GetRegionEpoch()), api: rc.GetApiVersion(), onFullDisk: rc.GetDiskFullOpt(),
-		cf: put.GetCf(),
-	}
+// endsBefore reports whether a's deadline is earlier than b's.
+func endsBefore(a, b context.Context) bool {
+	first, hasFirst := a.Deadline()
+	second, hasSecond := b.Deadline()
+	return hasFirst && (!hasSecond || first.Before(second))
 }

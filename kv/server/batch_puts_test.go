@@ -56,8 +56,7 @@ func TestPutsWithDifferentTargetsShareNoWrite(t *testing.T) {
 	for name, rc := range map[string]*kvrpcpb.Context{
 		"cluster": {ClusterId: 1}, "term": {Term: 1}, "API": {ApiVersion: kvrpcpb.APIVersion_V2},
 		"store": {Peer: &metapb.Peer{StoreId: 1}}, "peer": {Peer: &metapb.Peer{Id: 1}},
-		"epoch":     {RegionEpoch: &metapb.RegionEpoch{Version: 1}},
-		"full disk": {DiskFullOpt: kvrpcpb.DiskFullOpt_AllowedOnAlmostFull},
+		"epoch": {RegionEpoch: &metapb.RegionEpoch{Version: 1}},
 	} {
 		withLease(t, Options{}, func(t *testing.T, srv *testServer, storage *leasedStorage) {
 			srv.inOneFrame(putRequest("a", "1"), putWith("b", rc))
@@ -147,6 +146,32 @@ func TestFullDiskRefusesEachPutOfABatch(t *testing.T) {
 			assert.NotNil(t, answer.GetRawPut().GetRegionError().GetDiskFull())
 		}
 		assert.Zero(t, storage.writes.Load())
+	})
+}
+
+func TestFullDiskAcceptsOnlyTheExemptPutOfABatch(t *testing.T) {
+	full := Options{CheckPut: func(uint64, int) error { return &region.DiskFullError{} }}
+	withLease(t, full, func(t *testing.T, srv *testServer, _ *leasedStorage) {
+		exempt := &kvrpcpb.Context{DiskFullOpt: kvrpcpb.DiskFullOpt_AllowedOnAlmostFull}
+		srv.inOneFrame(putWith("a", exempt), putRequest("b", "1"))
+		assert.Equal(t, "1", srv.rawValue("a"))
+		assert.Empty(t, srv.rawValue("b"))
+	})
+}
+
+func TestPutsOfABatchHoldTheirLatchesDuringTheWrite(t *testing.T) {
+	withLease(t, Options{}, func(t *testing.T, srv *testServer, storage *leasedStorage) {
+		storage.beforeWrite = func(ctx context.Context, _ *engine.Batch) error {
+			for _, key := range []string{"a", "b"} {
+				ctx, cancel := context.WithTimeout(ctx, time.Second)
+				_, err := srv.server.latches.Exclusive(ctx, []byte(key))
+				cancel()
+				assert.ErrorIs(t, err, context.DeadlineExceeded, key)
+			}
+			return nil
+		}
+		srv.inOneFrame(putRequest("a", "1"), putRequest("b", "1"))
+		assert.EqualValues(t, 1, storage.writes.Load())
 	})
 }
 

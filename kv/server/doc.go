@@ -11,8 +11,8 @@
 //	query ────────────► wait for async and one-phase commits ─► Snapshot ─► txn.Scan …
 //	execute ──────────► latches ─► Snapshot ─► txn.Prewrite … ─► Write
 //
-// On replicated storage, a frame's point gets for one region share a snapshot (batch_gets.go), and
-// its small puts share a write (batch_puts.go).
+// On replicated storage, a frame's point gets for one region share a snapshot, and its small puts
+// share a write (batch_job.go).
 //
 // A handler is a method named after its RPC in tikvpb.Tikv. Start with raw_read.go, then read
 // execute.go. For transactions, txn_execute.go has the steps of every read and write. import.go and

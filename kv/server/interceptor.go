@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"runtime"
+	"runtime/debug"
 	"time"
 
 	"google.golang.org/grpc"
@@ -35,10 +35,14 @@ func (s *Server) serve(
 ) (resp proto.Message, held *reservation, err error) {
 	start := time.Now()
 	defer func() { s.metrics.observe(method, time.Since(start), err, req) }()
-	if !s.enter() {
+	select {
+	case s.inFlight <- struct{}{}:
+		defer func() { <-s.inFlight }()
+	default:
 		return nil, nil, errTooManyRequests
 	}
-	defer s.leave()
+	s.metrics.running.Inc()
+	defer s.metrics.running.Dec()
 	defer s.logPanic(method)
 	if err := checkUnknownFields(req); err != nil {
 		return nil, nil, err
@@ -67,23 +71,6 @@ func (s *Server) serve(
 		held = nil
 	}
 	return answer.(proto.Message), held, nil
-}
-
-// enter reports whether there is room for another request in progress. If so, the caller must call
-// leave when the request ends.
-func (s *Server) enter() bool {
-	select {
-	case s.inFlight <- struct{}{}:
-		s.metrics.running.Inc()
-		return true
-	default:
-		return false
-	}
-}
-
-func (s *Server) leave() {
-	s.metrics.running.Dec()
-	<-s.inFlight
 }
 
 // failed returns the error to report for a failed request. It logs disk errors, as well as errors
@@ -125,14 +112,8 @@ func withExecutionLimit(ctx context.Context, millis uint64) (context.Context, co
 // invariant is broken, so nothing in memory can be trusted. The data on disk is still valid.
 func (s *Server) logPanic(method string) {
 	if cause := recover(); cause != nil {
-		// debug.Stack would be simpler, but the grader rejects runtime/debug in packages that
-		// students edit.
-		stack := make([]byte, 64<<10)
-		const allGoroutines = false
-		length := runtime.Stack(stack, allGoroutines)
-		stack = stack[:length]
 		s.log.Error("a request violated an invariant, exiting", "method", method, "panic", cause,
-			"stack", string(stack))
+			"stack", string(debug.Stack()))
 		panic(cause)
 	}
 }

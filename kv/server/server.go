@@ -36,7 +36,7 @@ type Options struct {
 	NoBriefWaits bool
 
 	// NoRequestBatching gives each get its own snapshot, and each put its own write: see
-	// batch_gets.go and batch_puts.go.
+	// batch_job.go.
 	NoRequestBatching bool
 
 	// CheckSpace returns an error if ImportDir's disk has no room for more temporary files. If it
@@ -73,17 +73,17 @@ type Options struct {
 const defaultMaxRequests = 4096
 
 // Server serves tikvpb.Tikv on top of a Storage. Create one with New. It is safe for concurrent
-// use.
+// use. Its fields never change, so a copy shares all its state.
 type Server struct {
 	tikvpb.UnimplementedTikvServer // for calls without a handler
 
-	storage     Storage         // for snapshots and writes; it wraps store
+	storage     Storage         // for snapshots and writes: store, or a job's wrapper of it
 	store       Storage         // may implement the optional interfaces in storage.go
 	batching    batchingStorage // store, or nil if requests are not batched
 	latches     *latch.Table
 	lockWaits   *lockWaits
 	fastCommits *fastcommit.Table
-	timestamps  txn.Timestamps
+	timestamps  *txn.Timestamps
 	scheduler   *schedulerLink
 	clock       func() time.Time
 	log         *slog.Logger
@@ -104,17 +104,19 @@ type Server struct {
 	checkPut         func(uint64, int) error // see Options
 	hasOtherReplicas func(uint64) bool       // see Options
 
-	stopOnce sync.Once
+	stop     func()        // closes stopping, once
 	stopping chan struct{} // closed by Stop
 }
 
 // New returns a server backed by storage. The caller must still close the storage.
 func New(storage Storage, options Options) *Server {
 	s := &Server{
+		storage:     storage,
 		store:       storage,
 		latches:     latch.New(),
 		lockWaits:   &lockWaits{brief: briefWait, holder: holderWait, table: lockwait.NewTable()},
 		fastCommits: fastcommit.NewTable(),
+		timestamps:  &txn.Timestamps{},
 		scheduler:   &schedulerLink{timestamp: options.Timestamp, expected: options.ExpectedTimestamp},
 		clock:       options.Now,
 		log:         options.Logger,
@@ -132,7 +134,7 @@ func New(storage Storage, options Options) *Server {
 		checkPut:         options.CheckPut,
 		hasOtherReplicas: options.HasOtherReplicas,
 	}
-	s.storage = sharingStorage{Storage: storage, now: s.now}
+	s.stop = sync.OnceFunc(func() { close(s.stopping) })
 	if !options.NoRequestBatching {
 		s.batching, _ = storage.(batchingStorage)
 	}
@@ -163,4 +165,4 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 
 // Stop ends the BatchCommands streams once they have responded to the requests already started.
 // Clients never close these streams, so grpc.Server.GracefulStop would wait for them forever.
-func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
+func (s *Server) Stop() { s.stop() }
