@@ -18,6 +18,7 @@ type iterator struct {
 	iter    *pebble.Iterator // nil if the bounds define an empty range, or after Close
 	moved   bool             // false means unpositioned
 	onPair  bool
+	loaded  int    // the size of the last value read
 	scratch []byte // the seek key, with its prefix
 	err     error
 }
@@ -82,6 +83,7 @@ func (it *iterator) Value() []byte {
 		it.onPair = false
 		return nil
 	}
+	it.loaded = len(value)
 	return value
 }
 
@@ -101,13 +103,12 @@ func (it *iterator) closeWithSnapshot() {
 	it.err = engine.ErrClosed
 }
 
-// release closes pebble's iterator.
+// release gives up pebble's iterator.
 func (it *iterator) release() {
 	it.onPair = false
 	it.moved = true
 	if it.iter != nil {
-		it.s.e.countSteps(it.iter, 1)
-		_ = it.iter.Close() // move and Value have already recorded any error
+		it.s.returnIterator(it.cf, it.iter, it.loaded)
 		it.iter = nil
 	}
 }

@@ -1,27 +1,45 @@
 // Snapshots. Each one wraps a pebble snapshot and keeps track of its open iterators.
+//
+// A command with many keys reads them in order. Pebble's get, like a new iterator, finds each key's
+// tables and blocks from scratch, while an iterator that has just read a nearby key has them open.
+// So a snapshot reuses pebble's iterators, both for its own iterators and for long series of gets.
 
 package pebble
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"tinykv/kv/engine"
 )
 
+const (
+	// manyGets is the number of gets after which a snapshot uses iterators for them. Opening an
+	// iterator costs more than a get.
+	manyGets = 8
+	// maxSpareValueBytes is the largest value that an iterator may have read if it is to be reused.
+	// It keeps its last value in memory, which a reader that closes it wants to free.
+	maxSpareValueBytes = 64 << 10
+)
+
 // snapshot implements engine.Snapshot.
 type snapshot struct {
-	e *Engine
+	e    *Engine
+	gets atomic.Int64
 
 	// mu is held for reading while snap is in use, and for writing by Close, because pebble panics
 	// if a closed snapshot is used.
-	mu        sync.RWMutex
-	snap      *pebble.Snapshot // nil once closed
+	mu   sync.RWMutex
+	snap *pebble.Snapshot // nil once closed
+
+	itersMu   sync.Mutex // guards the following for goroutines that don't hold mu for writing
 	iterators map[*iterator]struct{}
-	itersMu   sync.Mutex // guards iterators for goroutines that don't hold mu for writing
+	spares    [len(cfPrefix)]*pebble.Iterator // an unused iterator for each column family, or nil
 }
 
 // Snapshot implements engine.Engine.
@@ -46,21 +64,77 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if s.snap == nil {
 		return nil, engine.ErrClosed
 	}
-	s.e.countFragments()
-	encoded := encodeKey(cf, key)
-	value, closer, err := s.snap.Get(encoded)
-	if errors.Is(err, pebble.ErrNotFound) {
-		s.e.countMiss(s.snap, encoded)
-		return nil, engine.ErrNotFound
+	var value []byte
+	var err error
+	if encoded := encodeKey(cf, key); s.gets.Add(1) > manyGets {
+		value, err = s.seek(cf, encoded)
+	} else {
+		value, err = s.get(encoded)
 	}
-	if err == nil {
-		value = append([]byte{}, value...) // pebble's slice is only valid until closer.Close
-		err = closer.Close()               // only Close reports a corrupt blob file
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil, engine.ErrNotFound
 	}
 	if err != nil {
 		return nil, fmt.Errorf("get key %q in %v: %w", key, cf, s.e.readError(err))
 	}
 	return value, nil
+}
+
+// get returns a copy of a key's value, or an error from pebble.
+func (s *snapshot) get(encoded []byte) ([]byte, error) {
+	s.e.countFragments()
+	value, closer, err := s.snap.Get(encoded)
+	if errors.Is(err, pebble.ErrNotFound) {
+		s.e.countMiss(s.snap, encoded)
+	}
+	if err != nil {
+		return nil, err
+	}
+	value = append([]byte{}, value...) // pebble's slice is only valid until closer.Close
+	return value, closer.Close()       // only Close reports a corrupt blob file
+}
+
+// seek is like get, but uses an iterator.
+func (s *snapshot) seek(cf engine.CF, encoded []byte) (value []byte, err error) {
+	iter, err := s.takeIterator(cf, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { s.returnIterator(cf, iter, len(value)) }()
+	if !iter.SeekPrefixGE(encoded) { // a key's prefix is the whole key, so no other key matches
+		return nil, cmp.Or(iter.Error(), pebble.ErrNotFound)
+	}
+	value, err = iter.ValueAndErr()
+	return append([]byte{}, value...), err
+}
+
+// takeIterator returns an iterator over [lower, upper), which the caller must position and later
+// pass to returnIterator.
+func (s *snapshot) takeIterator(cf engine.CF, lower, upper []byte) (*pebble.Iterator, error) {
+	s.itersMu.Lock()
+	iter := s.spares[cf]
+	s.spares[cf] = nil
+	s.itersMu.Unlock()
+	if iter == nil {
+		s.e.countFragments()
+		return s.snap.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	}
+	iter.SetBounds(lower, upper)
+	return iter, nil
+}
+
+// returnIterator keeps an iterator for reuse, or closes it. valueBytes is the size of the last
+// value that it has read.
+func (s *snapshot) returnIterator(cf engine.CF, iter *pebble.Iterator, valueBytes int) {
+	s.e.countSteps(iter, 1)
+	iter.ResetStats()
+	s.itersMu.Lock()
+	defer s.itersMu.Unlock()
+	if s.spares[cf] == nil && valueBytes <= maxSpareValueBytes && iter.Error() == nil {
+		s.spares[cf] = iter
+		return
+	}
+	_ = iter.Close() // the reader has already got any error
 }
 
 // Iterator implements engine.Snapshot.
@@ -75,8 +149,7 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 	}
 	it := &iterator{s: s, cf: cf}
 	if lower, upper, ok := encodeRange(cf, opts.Lower, opts.Upper); ok {
-		s.e.countFragments()
-		iter, err := s.snap.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+		iter, err := s.takeIterator(cf, lower, upper)
 		if err != nil {
 			return nil, fmt.Errorf("iterate over %v: %w", cf, s.e.readError(err))
 		}
@@ -97,6 +170,11 @@ func (s *snapshot) Close() error {
 	}
 	for it := range s.iterators { // an open iterator would keep pebble from deleting old files
 		it.closeWithSnapshot()
+	}
+	for _, iter := range s.spares {
+		if iter != nil {
+			_ = iter.Close() // only an iterator without an error is kept
+		}
 	}
 	err := s.snap.Close()
 	s.snap = nil

@@ -1,0 +1,78 @@
+package pebble
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+)
+
+const tableKeys = 1000
+
+func numbered(i int) []byte { return fmt.Appendf(nil, "%05d", i) }
+
+// snapshotOfTable returns a snapshot of one table in which each even number is its own value.
+func snapshotOfTable(t *testing.T) (hotStore, engine.Snapshot) {
+	s := newHotStore(t)
+	for i := 0; i < tableKeys; i += 2 {
+		s.put(engine.Lock, numbered(i), numbered(i))
+	}
+	require.NoError(t, s.db.Flush())
+	snap, err := s.Snapshot()
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, snap.Close()) })
+	return s, snap
+}
+
+// tablesOpened returns how often a read has had to find a table.
+func (s hotStore) tablesOpened() int64 {
+	cache := s.db.Metrics().FileCache
+	return cache.Hits + cache.Misses
+}
+
+func TestManyGetsOpenATableOnlyAFewTimes(t *testing.T) {
+	s, snap := snapshotOfTable(t)
+	before := s.tablesOpened()
+	for i := range tableKeys {
+		value, err := snap.Get(engine.Lock, numbered(i))
+		if i%2 == 0 {
+			require.NoError(t, err)
+			require.Equal(t, numbered(i), value)
+		} else {
+			require.ErrorIs(t, err, engine.ErrNotFound)
+		}
+	}
+	assert.LessOrEqual(t, s.tablesOpened()-before, int64(2*manyGets))
+}
+
+func TestManyIteratorsOpenATableOnlyAFewTimes(t *testing.T) {
+	s, snap := snapshotOfTable(t)
+	before := s.tablesOpened()
+	for i := 0; i < tableKeys; i += 2 {
+		it, err := snap.Iterator(engine.Lock, engine.IterOptions{Lower: numbered(i), Upper: numbered(i + 2)})
+		require.NoError(t, err)
+		require.True(t, it.Next())
+		require.Equal(t, numbered(i), it.Key())
+		require.False(t, it.Next())
+		require.NoError(t, it.Close())
+	}
+	assert.LessOrEqual(t, s.tablesOpened()-before, int64(manyGets))
+}
+
+func TestIteratorThatHasReadALargeValueIsNotKept(t *testing.T) {
+	s := newHotStore(t)
+	s.put(engine.Default, hotKey, make([]byte, maxSpareValueBytes+1))
+	snap, err := s.Snapshot()
+	require.NoError(t, err)
+	defer snap.Close()
+
+	it, err := snap.Iterator(engine.Default, engine.IterOptions{})
+	require.NoError(t, err)
+	require.True(t, it.First())
+	require.NotEmpty(t, it.Value())
+	require.NoError(t, it.Close())
+	assert.Nil(t, snap.(*snapshot).spares[engine.Default])
+}
