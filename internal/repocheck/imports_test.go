@@ -167,7 +167,7 @@ var directions = map[string][]string{
 		"scheduler/client", "proto/...",
 	},
 	"kv/tools/backup": {
-		"kv/backup", "kv/client", "internal/sys/atomicfile", "kv/security", "kv/tools/admin", "kv/txn/mvcc",
+		"kv/backup", "kv/client/...", "internal/sys/atomicfile", "kv/security", "kv/tools/admin", "kv/txn/mvcc",
 		"scheduler/client", "scheduler/cluster", "internal/sys/filelock",
 	},
 	"kv/tools/admin": {

@@ -40,6 +40,7 @@ type backupCluster struct {
 
 	callsLeft atomic.Int64                       // store calls that job can still make before it is interrupted
 	writes    atomic.Int64                       // counts job's write requests
+	commits   atomic.Int64                       // counts job's second phases
 	interrupt atomic.Pointer[context.CancelFunc] // cancels the running job
 }
 
@@ -66,6 +67,9 @@ func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 func (c *backupCluster) count(ctx context.Context, rpc client.RPC) (client.Response, error) {
 	if slices.Contains([]string{"RawBatchPut", "RawCompareAndSwap", "KvPrewrite"}, rpc.Method) {
 		c.writes.Add(1)
+	}
+	if rpc.Method == "KvCommit" {
+		c.commits.Add(1)
 	}
 	left := c.callsLeft.Add(-1) // negative if no interruption is planned
 	if left == 0 {
@@ -272,6 +276,27 @@ func TestContinuedRestoreWritesOnlyWhatIsMissing(t *testing.T) {
 		// Each run also writes a provisional mark.
 		assert.Less(c.t, c.writes.Load(), int64(2*len(m.Files)+20+runs))
 	})
+}
+
+func TestRestoreCommitsFullBatchesInOnePhase(t *testing.T) {
+	for _, keyBytes := range []int{8, 100} { // the first reaches the limit on keys, the second that on bytes
+		withBackupCluster(t, 1, func(c *backupCluster) {
+			var pairs []client.Pair
+			for i := range 1000 {
+				pairs = append(pairs, client.Pair{Key: fmt.Appendf(nil, "%0*d", keyBytes, i), Value: []byte("v")})
+			}
+			c.deleteAll()
+			c.setAll(pairs)
+			c.job.FileBytes = 1 << 20
+			c.mustBackUp()
+			c.deleteAll()
+
+			_, err := c.job.Restore(c.ctx)
+			require.NoError(c.t, err)
+			assert.Len(c.t, c.content()["txn"], len(pairs))
+			assert.Zero(c.t, c.commits.Load())
+		})
+	}
 }
 
 func TestRawPairsThatExpiredInTheBackupAreNotRestored(t *testing.T) {

@@ -42,6 +42,12 @@ const (
 	maxAsyncBytes = 4096 // total across all keys
 )
 
+// FitsFastCommit reports whether a transaction with this many keys, of this total size, may use
+// async or one-phase commit.
+func FitsFastCommit(keys, keyBytes int) bool {
+	return keys <= maxAsyncKeys && keyBytes <= maxAsyncBytes
+}
+
 // commit is the state of a transaction that is being committed or rolled back.
 type commit struct {
 	*Transaction
@@ -147,8 +153,7 @@ func (t *Transaction) newCommit(mode Mode) *commit {
 	at := slices.IndexFunc(c.mutations, func(m txn.Mutation) bool { return bytes.Equal(m.Key, c.primary) })
 	c.mutations[0], c.mutations[at] = c.mutations[at], c.mutations[0]
 
-	fitsAsync := len(keys) <= maxAsyncKeys && size <= maxAsyncBytes
-	c.async = mode != TwoPhase && fitsAsync
+	c.async = mode != TwoPhase && FitsFastCommit(len(keys), size)
 	if t.forUpdateTS > 0 { // LockKeys left locks that Finish must release even if no prewrite succeeds
 		c.rest = c.keys()
 	}

@@ -34,9 +34,6 @@ import (
 )
 
 const (
-	// A batch fits in a single client request, so that its transaction commits in one phase.
-	batchPairs = 512
-	batchBytes = 1 << 20
 	// splitsAtOnce limits the number of keys per scheduler request.
 	splitsAtOnce = 64
 	// expirySlack allows for TTL rounding: a pair may expire this much earlier than expected.
@@ -300,85 +297,6 @@ func (j Job) split(ctx context.Context, m *Manifest) error {
 		}
 	}
 	return scatterErr
-}
-
-// writeFile writes a file's pairs in batches. A batch may be written twice.
-func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) error {
-	var batch []backupfile.Pair
-	size := 0
-	flush := func() error {
-		err := j.retry(ctx, func() error { return j.write(ctx, f.Kind, batch) })
-		written.Add(uint64(size))
-		batch, size = nil, 0
-		return err
-	}
-	err := j.readExactly(f, func(p backupfile.Pair) (err error) {
-		n := len(p.Key) + len(p.Value)
-		tooLarge := len(batch) > 0 && size+n > batchBytes
-		if len(batch) == batchPairs || tooLarge {
-			err = flush()
-		}
-		batch = append(batch, p)
-		size += n
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return flush()
-}
-
-// write writes one batch to the cluster, provided that the mark still belongs to this run.
-func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) error {
-	if kind != Txn {
-		return j.writeRaw(ctx, kind, batch)
-	}
-	return j.Client.Run(ctx, func(t *client.Txn) error {
-		// The transaction has already begun, so it conflicts with any write that a client makes
-		// after this check.
-		if err := j.checkMark(ctx); err != nil {
-			return err
-		}
-		for _, p := range batch {
-			if err := t.Set(p.Key, p.Value); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// writeRaw writes raw pairs with their remaining time to live. It skips expired pairs.
-func (j Job) writeRaw(ctx context.Context, kind Kind, batch []backupfile.Pair) error {
-	if err := j.checkMark(ctx); err != nil {
-		return err
-	}
-	var pairs []client.Pair
-	now, ttlStart := uint64(time.Now().Unix()), nextSecond()
-	for _, p := range batch {
-		switch {
-		case p.ExpiresAt == 0:
-			pairs = append(pairs, client.Pair{Key: p.Key, Value: p.Value})
-		case p.ExpiresAt > now:
-			// A pair in its last second gets one more, because a time to live of 0 never ends.
-			secondsLeft := min(max(p.ExpiresAt, ttlStart+1)-ttlStart, math.MaxUint32)
-			pairs = append(pairs, client.Pair{
-				Key:   p.Key,
-				Value: p.Value,
-				TTL:   time.Duration(secondsLeft) * time.Second,
-			})
-		}
-	}
-	err := j.raw(kind).BatchPut(ctx, pairs)
-
-	// A raw batch can't conflict, so nothing stops it if the user wrongly declared this run dead
-	// while it was suspended just after the first check. All we can do is say so.
-	if errors.Is(j.insist(ctx, j.checkMark), errTakenOver) {
-		fmt.Fprintf(j.Out, "this run may have overwritten later writes to the keys from %q to %q (%s)\n",
-			batch[0].Key, batch[len(batch)-1].Key, kind)
-		return errTakenOver
-	}
-	return err
 }
 
 // compare reads a file's key range from the cluster and returns errDiffers unless both contain the
