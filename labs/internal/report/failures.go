@@ -25,12 +25,10 @@ const (
 	// TrailerLines is the number of lines that may follow the summary of a failing run: two next
 	// steps, one of which may wrap, plus PromptLines.
 	TrailerLines = 3 + PromptLines
-	// otherLines is the number of lines a stage prints besides the failure message and the names of
-	// the other failed tests: the heading, the counts of passed and unimplemented tests, the
+	// otherLines is the number of lines a stage prints besides the failure message and the groups of
+	// failed tests: the heading, the counts of passed and unimplemented tests, the
 	// failure's row, two commands that reproduce it, and the name of its output file.
 	otherLines = 7
-	// namesLines limits the list of other failed tests.
-	namesLines = 3
 )
 
 // hasFailed reports whether a test has a failure to show. Calling a stub doesn't count as one.
@@ -80,17 +78,14 @@ func (p *Progress) printFailures(b *strings.Builder, s course.Stage, results []g
 	shown := MostTelling(p.preferred(failed))
 	groups := ""
 	if len(failed) > 1 {
-		var names []string
 		for _, t := range failed {
 			if t.Test != shown.Test {
 				p.save(t)
 			}
-			names = append(names, t.Test)
 		}
-		fmt.Fprintf(b, "  %s %s failed:\n", p.style.mark(grade.Failed), plural(len(names), "test"))
-		p.printNames(b, names)
+		fmt.Fprintf(b, "  %s %s failed\n", p.style.mark(grade.Failed), plural(len(failed), "test"))
 		groups = describeGroups(failed, shown, screen.Columns(p.w))
-		room -= 1 + namesLines + strings.Count(groups, "\n") // including the heading of the names
+		room -= 1 + strings.Count(groups, "\n") // including the count of failed tests
 	}
 	f := p.failureOf(shown, room)
 	f.below += groups
@@ -224,17 +219,6 @@ func length(t grade.TestResult) int {
 		lines += n
 	}
 	return lines
-}
-
-// printNames prints as many names as fit in namesLines.
-func (p *Progress) printNames(b *strings.Builder, names []string) {
-	columns := screen.Columns(p.w)
-	list := screen.Wrap(margin+strings.Join(names, " "), columns, margin)
-	for shown := len(names) - 1; len(list) > namesLines && shown > 0; shown-- {
-		text := fmt.Sprintf("%s and %d more", strings.Join(names[:shown], " "), len(names)-shown)
-		list = screen.Wrap(margin+text, columns, margin)
-	}
-	b.WriteString(strings.Join(list, "\n") + "\n")
 }
 
 // Shorten cuts a failure message to at most the given number of lines. It shortens the longest

@@ -1,5 +1,5 @@
-// Failures that share a rule, a panic or a headline probably share a mistake. One line for each
-// such group tells the student how many different things are wrong.
+// Failures that share a rule, a panic or a headline probably share a mistake. A list of these
+// groups tells the student how many different things are wrong.
 
 package report
 
@@ -10,11 +10,12 @@ import (
 	"slices"
 	"strings"
 
+	"tinykv/internal/screen"
 	"tinykv/labs/internal/grade"
 )
 
-// maxGroupLines leaves room on a screen of 24 rows for the failure that is shown in full.
-const maxGroupLines = 6
+// maxGroups leaves room on a screen of 24 rows for the failure that is shown in full.
+const maxGroups = 4
 
 // group is the failures with one symptom.
 type group struct {
@@ -28,6 +29,8 @@ var (
 	details = regexp.MustCompile(`\d+|"[^"]*"`)
 	// stuckAt captures the function or the position at which a test was stopped.
 	stuckAt = regexp.MustCompile(`\nit was (?:in|at) (\S+)`)
+	// crashedAt captures the file's name and the line at which a test crashed.
+	crashedAt = regexp.MustCompile(`\nat (?:\S+/)?(\S+)`)
 )
 
 // symptomOf describes a failure in one line. Failures with the same key form a group.
@@ -36,6 +39,9 @@ func symptomOf(t grade.TestResult) (key, symptom string) {
 	if at := ruleHeadline.FindStringIndex(t.Message); at != nil {
 		rule, _, _ := strings.Cut(t.Message[at[0]:], "\n")
 		return citedRule(t), rule
+	}
+	if m := crashedAt.FindStringSubmatch(t.Message); m != nil && t.Outcome == grade.Crashed {
+		return m[0], m[1] + ": " + headline
 	}
 	if t.Outcome == grade.TimedOut {
 		headline = "timed out"
@@ -64,30 +70,50 @@ func groupsOf(failed []grade.TestResult, first grade.TestResult) (groups []*grou
 	return groups
 }
 
-// describeGroups returns a line for each group of failures. Each line
-// names the test to run for that group.
+// describeGroups returns the symptom of each group of failures, and below it the group's tests,
+// beginning with the one to run.
 func describeGroups(failed []grade.TestResult, shown grade.TestResult, columns int) string {
 	groups := groupsOf(failed, shown)
 	if len(groups) == 1 {
-		return fmt.Sprintf("  All %d tests fail in this way.\n", len(failed))
+		heading := fmt.Sprintf("  All %d tests fail in this way:\n", len(failed))
+		return heading + groups[0].names(shown, margin, columns)
 	}
 	text := fmt.Sprintf("  The tests fail in %d ways. One mistake can cause several; RUN= shows each:\n", len(groups))
 	for i, g := range groups {
-		if i == maxGroupLines-1 && len(groups) > maxGroupLines {
+		if i == maxGroups-1 && len(groups) > maxGroups {
 			var rest []string
 			for _, g := range groups[i:] {
 				rest = append(rest, cmp.Or(citedRule(g.tests[0]), g.symptom))
 			}
 			return text + Cut(margin+"and "+strings.Join(rest, ", "), columns) + "\n"
 		}
-		name := shown.Test
 		if i > 0 {
-			name = MostTelling(g.tests).Test
+			shown = MostTelling(g.tests)
 		}
-		if len(g.tests) > 1 {
-			name += fmt.Sprintf(" +%d", len(g.tests)-1)
-		}
-		text += Cut(margin+name+": "+g.symptom, columns) + "\n"
+		text += Cut(margin+g.symptom, columns) + "\n" + g.names(shown, margin+"  ", columns)
 	}
 	return text
+}
+
+// names returns a line with as many of the group's tests as fit, beginning with first.
+func (g *group) names(first grade.TestResult, indent string, columns int) string {
+	line, left := indent+first.Test, len(g.tests)-1
+	for _, t := range g.tests {
+		if t.Test == first.Test {
+			continue
+		}
+		if screen.Width(line+" "+t.Test+andMore(left-1)) > columns {
+			break
+		}
+		line += " " + t.Test
+		left--
+	}
+	return line + andMore(left) + "\n"
+}
+
+func andMore(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" and %d more", n)
 }

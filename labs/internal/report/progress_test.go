@@ -36,8 +36,7 @@ var shown = []course.Stage{{ID: "1a", Title: "The engine", Tests: []course.Test{
 const plainProgress = `1a  The engine
   ✓ 1 test passed
   ○ 1 test not implemented
-  ✗ 3 tests failed:
-    TestWrong TestLate TestBoom
+  ✗ 3 tests failed
 `
 
 // plainFailure is the failure printed at the end of a run of shown.
@@ -48,9 +47,12 @@ const plainFailure = `  ✗ TestWrong   0/4   0.12 s
     replay: make project1a RUN=TestWrong SEED=7
     output: out/1a/TestWrong
   The tests fail in 3 ways. One mistake can cause several; RUN= shows each:
-    TestWrong: got <nil> & 3
-    TestLate: timed out
-    TestBoom: panic: boom
+    got <nil> & 3
+      TestWrong
+    timed out
+      TestLate
+    panic: boom
+      TestBoom
 `
 
 // The results arrive shuffled but must be printed in course order. A stage is printed as soon as
@@ -142,7 +144,16 @@ func TestOneFailureIsWholeAndAFewOthersAreNamed(t *testing.T) {
 	out := printed(t, report.ProgressOptions{}, failures...)
 	assert.Equal(t, lines-2, strings.Count(out, "a step")) // one message, except for its first and last lines
 	assert.Contains(t, out, "21 tests failed")
-	assert.Contains(t, out, "Length05 and 15 more\n")
+	assert.Contains(t, out, "Length01 and 19 more\n")
+}
+
+func TestOnePanicInTwoPlacesIsTwoGroups(t *testing.T) {
+	at := func(position string) grade.TestResult {
+		return grade.TestResult{Outcome: grade.Crashed, Message: "panic: nil map\nat kv/txn/" + position}
+	}
+	out := printed(t, report.ProgressOptions{}, at("get.go:12"), at("commit.go:34"), at("get.go:12"))
+	assert.Contains(t, out, "fail in 2 ways")
+	assert.Contains(t, out, "    commit.go:34: panic: nil map\n")
 }
 
 func TestTimeoutsAndLongFailuresGiveWayToAShortOne(t *testing.T) {
@@ -209,7 +220,7 @@ func TestProgressFitsTheTerminal(t *testing.T) {
 func TestProgressShowsFirstTestsFirst(t *testing.T) {
 	opts := report.ProgressOptions{First: func(_, test string) bool { return test == "TestBoom" }}
 	out := finished(t, opts, sample(), shown...)
-	assert.Contains(t, out, "TestBoom TestWrong")
+	assert.Regexp(t, "(?s)  TestBoom\n.*  TestWrong\n", out)
 	assert.Contains(t, out, "✗ TestBoom", "TestBoom failed the last time, so it is the one that is shown")
 }
 
