@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"tinykv/internal/sys/launcher"
 	"tinykv/kv/client"
 	"tinykv/kv/tools/play"
 )
@@ -35,7 +36,11 @@ type system struct {
 	// transact writes keys in one transaction, reading them first if w says so. It returns false on
 	// a write conflict.
 	transact func(c int, w workload, keys [][]byte) (committed bool, err error)
-	etcd     []*clientv3.Client // nil for our stores
+
+	// These are nil for our stores.
+	etcd    []*clientv3.Client
+	members []*launcher.Process
+	addrs   []string // where the members serve clients
 }
 
 // load writes all keys.

@@ -20,6 +20,10 @@
 //	cd kv/tests/bench && go test -bench Cluster -rounds 5
 //	cd kv/tests/bench && go test -bench 'Cluster/./(etcd|lease)/.*/put/100' -rounds 5
 //
+// BenchmarkLatency offers both systems a fixed load, also while their leader is killed.
+//
+//	cd kv/tests/bench && go test -bench Latency -benchtime 1x -rounds 3
+//
 // BenchmarkTransactions compares the three commit modes with etcd's Txn. BenchmarkScan reads a
 // million keys in one transaction.
 //

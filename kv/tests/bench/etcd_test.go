@@ -101,8 +101,7 @@ func startEmptyEtcd(b *testing.B, size int) *system {
 	}
 
 	// Start all members before waiting for any, because none is ready until a majority is running.
-	sys := &system{}
-	var members []*launcher.Process
+	sys := &system{addrs: clientAddrs}
 	for i := range size {
 		m := member{
 			Name:    fmt.Sprintf("m%d", i),
@@ -116,9 +115,9 @@ func startEmptyEtcd(b *testing.B, size int) *system {
 			b.Fatal(err)
 		}
 		program := launcher.Program{Env: []string{memberEnv + "=" + string(text)}}
-		members = append(members, start(b, program))
+		sys.members = append(sys.members, start(b, program))
 	}
-	for _, m := range members {
+	for _, m := range sys.members {
 		if _, err := m.AwaitReady(b.Context()); err != nil {
 			b.Fatal(err)
 		}

@@ -167,13 +167,14 @@ var clientJobs = []job{
 			require.NoError(d.b, d.client.Raw().DeleteRange(d.ctx, region.Range{}))
 		}
 	}),
-	{Name: "commit and read n keys", Size: 5000, NoPeer: true, Prepare: func(d database, in growth.Input) func() {
-		pairs := pairsOf(in)
-		return func() {
-			d.inTxn(pairs, set)
-			d.countCommitted()
-		}
-	}},
+	{Name: "commit and read n keys", Size: 50000, NoPeer: true, Waits: true,
+		Prepare: func(d database, in growth.Input) func() {
+			pairs := pairsOf(in)
+			return func() {
+				d.inTxn(pairs, set)
+				d.countCommitted()
+			}
+		}},
 	onCommittedPairs("n times `Txn.Scan` and `Txn.Set`", 1000, func(d database, pairs []client.Pair) {
 		d.inTxn(pairs, func(txn *client.Txn, p client.Pair) error {
 			_, err := txn.Scan(d.ctx, client.ScanOptions{Start: p.Key}, 1)

@@ -18,7 +18,7 @@ type operation func(c, n int) error
 // pace is the result of a run: throughput, latency and CPU time.
 type pace struct {
 	rate            float64 // operations per second, across all clients
-	p50, p99        time.Duration
+	p50, p99, p999  time.Duration
 	servers, client time.Duration // CPU time per operation, if measured
 	busiest         time.Duration // CPU time per operation on the busiest server alone
 	aborted         float64       // the fraction of transactions aborted by a write conflict
