@@ -197,14 +197,19 @@ func (r *round[T]) noteRetry(o outcome) {
 // sendGroups sends each group once, concurrently.
 func sendGroups[T any](ctx context.Context, c *Client, begun time.Time, j job[T], groups []*group[T]) *round[T] {
 	var r round[T]
+	send := func(part *group[T]) error {
+		o := c.sendOnce(ctx, begun, j.effect, part.at, j.build(part.items))
+		r.record(&j, begun, part.items, o)
+		return nil
+	}
+	if len(groups) == 1 { // the usual case, which isn't worth growing a new goroutine's stack
+		_ = send(groups[0])
+		return &r
+	}
 	var g errgroup.Group
 	g.SetLimit(maxGroupsAtOnce)
 	for _, part := range groups {
-		g.Go(func() error {
-			o := c.sendOnce(ctx, begun, j.effect, part.at, j.build(part.items))
-			r.record(&j, begun, part.items, o)
-			return nil
-		})
+		g.Go(func() error { return send(part) })
 	}
 	_ = g.Wait()
 	return &r
