@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"tinykv/internal/explain"
 	"tinykv/kv/engine"
@@ -86,13 +85,11 @@ func (h *Harness) startClose() <-chan error {
 // awaitClose waits for the result of startClose. All snapshots must be closed.
 func (h *Harness) awaitClose(result <-chan error) {
 	h.t.Helper()
-	select {
-	case err := <-result:
-		h.wantNoError(err)
-	case <-time.After(h.suite.waitTimeout()):
+	if err := h.await(result); errors.Is(err, errBlocked) {
 		h.Rule = SnapshotHoldsEngine
-		h.Fail("Close returns: every snapshot is closed",
-			fmt.Sprintf("Close is still blocked after %v", h.suite.waitTimeout()))
+		h.Fail("Close returns: every snapshot is closed", err.Error())
+	} else {
+		h.wantNoError(err)
 	}
 }
 
@@ -101,22 +98,11 @@ func (h *Harness) awaitClose(result <-chan error) {
 func (h *Harness) closeAtEnd(step string, closeIt func() error) {
 	h.t.Helper()
 	h.Step("%s", step)
-	select {
-	case err := <-inBackground(closeIt):
-		if err != nil {
-			h.t.Error(explain.NoRule.Message(h.lastSteps(), "no error", explain.Error(err)))
-		}
-	case <-time.After(h.suite.waitTimeout()):
-		got := fmt.Sprintf("it is still blocked after %v", h.suite.waitTimeout())
-		h.t.Error(SnapshotHoldsEngine.Message(h.lastSteps(), "it returns", got))
+	if err := h.await(inBackground(closeIt)); errors.Is(err, errBlocked) {
+		h.t.Error(SnapshotHoldsEngine.Message(h.lastSteps(), "it returns", err.Error()))
+	} else if err != nil {
+		h.t.Error(explain.NoRule.Message(h.lastSteps(), "no error", explain.Error(err)))
 	}
-}
-
-// inBackground calls f in a new goroutine. The channel receives the result.
-func inBackground(f func() error) <-chan error {
-	result := make(chan error, 1)
-	go func() { result <- f() }()
-	return result
 }
 
 // Step records a call.
