@@ -10,12 +10,13 @@ import (
 	"slices"
 	"strings"
 
+	"tinykv/internal/explain"
 	"tinykv/internal/screen"
 	"tinykv/labs/internal/grade"
 )
 
-// maxGroups leaves room on a screen of 24 rows for the failure that is shown in full.
-const maxGroups = 4
+// maxGroupLines leaves room on a screen of 24 rows for the failure that is shown in full.
+const maxGroupLines = 8
 
 // group is the failures with one symptom.
 type group struct {
@@ -29,6 +30,8 @@ var (
 	details = regexp.MustCompile(`\d+|"[^"]*"`)
 	// stuckAt captures the function or the position at which a test was stopped.
 	stuckAt = regexp.MustCompile(`\nit was (?:in|at) (\S+)`)
+	// mismatch captures the first lines of a check's expected and actual results.
+	mismatch = regexp.MustCompile(`(?s)\n *expected: ([^\n]*).*?\n *got: +([^\n]*)`)
 	// crashedAt captures the file's name and the line at which a test crashed.
 	crashedAt = regexp.MustCompile(`\nat (?:\S+/)?(\S+)`)
 )
@@ -42,6 +45,10 @@ func symptomOf(t grade.TestResult) (key, symptom string) {
 	}
 	if m := crashedAt.FindStringSubmatch(t.Message); m != nil && t.Outcome == grade.Crashed {
 		return m[0], m[1] + ": " + headline
+	}
+	// The headline of a failure without a rule is always the same.
+	if m := mismatch.FindStringSubmatch(t.Message); m != nil && headline == explain.NoRule.Headline() {
+		return details.ReplaceAllString(m[2], ""), "expected " + m[1] + ", got " + m[2]
 	}
 	if t.Outcome == grade.TimedOut {
 		headline = "timed out"
@@ -71,7 +78,7 @@ func groupsOf(failed []grade.TestResult, first grade.TestResult) (groups []*grou
 }
 
 // describeGroups returns the symptom of each group of failures, and below it the group's tests,
-// beginning with the one to run.
+// beginning with the one to run. If lines are short, the last groups name only that test.
 func describeGroups(failed []grade.TestResult, shown grade.TestResult, columns int) string {
 	groups := groupsOf(failed, shown)
 	if len(groups) == 1 {
@@ -80,7 +87,7 @@ func describeGroups(failed []grade.TestResult, shown grade.TestResult, columns i
 	}
 	text := fmt.Sprintf("  The tests fail in %d ways. One mistake can cause several; RUN= shows each:\n", len(groups))
 	for i, g := range groups {
-		if i == maxGroups-1 && len(groups) > maxGroups {
+		if i == maxGroupLines-1 && len(groups) > maxGroupLines {
 			var rest []string
 			for _, g := range groups[i:] {
 				rest = append(rest, cmp.Or(citedRule(g.tests[0]), g.symptom))
@@ -90,7 +97,11 @@ func describeGroups(failed []grade.TestResult, shown grade.TestResult, columns i
 		if i > 0 {
 			shown = MostTelling(g.tests)
 		}
-		text += Cut(margin+g.symptom, columns) + "\n" + g.names(shown, margin+"  ", columns)
+		if i < maxGroupLines-len(groups) {
+			text += Cut(margin+g.symptom, columns) + "\n" + g.names(shown, margin+"  ", columns)
+		} else {
+			text += Cut(margin+shown.Test+": "+g.symptom, columns) + "\n"
+		}
 	}
 	return text
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/internal/explain"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/report"
@@ -145,6 +146,15 @@ func TestOneFailureIsWholeAndAFewOthersAreNamed(t *testing.T) {
 	assert.Equal(t, lines-2, strings.Count(out, "a step")) // one message, except for its first and last lines
 	assert.Contains(t, out, "21 tests failed")
 	assert.Contains(t, out, "Length01 and 19 more\n")
+}
+
+func TestFailuresWithoutARuleAreGroupedByWhatTheyGot(t *testing.T) {
+	got := func(result string) grade.TestResult {
+		return grade.TestResult{Outcome: grade.Failed, Message: explain.NoRule.Message("", "none", result)}
+	}
+	out := printed(t, report.ProgressOptions{}, got("KeyIsLocked(10)"), got("ErrCorrupt"), got("KeyIsLocked(20)"))
+	assert.Contains(t, out, "fail in 2 ways")
+	assert.Contains(t, out, "    expected none, got ErrCorrupt\n")
 }
 
 func TestOnePanicInTwoPlacesIsTwoGroups(t *testing.T) {

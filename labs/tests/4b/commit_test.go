@@ -92,7 +92,7 @@ func TestCommitTimestampIsAboveTheStart(t *testing.T) {
 		commit 45 50 z                 -> ok
 		lock 40 55 z                   -> exists
 		commit 40 50 z                 -> ErrBadTimestamp
-		get 50 z                       -> 1`)
+		get 50 z                       -> 1  (no rule)`)
 }
 
 // A client locks a key pessimistically and commits without prewriting it. The commit leaves a write
@@ -129,7 +129,7 @@ func TestLockRecordSaysWhereTheLastChangeIs(t *testing.T) {
 func TestCommitBelowAReaderFails(t *testing.T) {
 	script.Play(t, notBelow, `
 		prewrite 10 a=1 --min-commit=20 -> ok
-		get 19 a                       -> none
+		get 19 a                       -> none  (no rule)
 		commit 10 19 a                 -> CommitTSExpired(20)
 		records a                      -> locked:put@10
 		commit 10 20 a                 -> ok  (no rule)
