@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"math"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -35,8 +34,8 @@ type ScanOptions struct {
 	KeyOnly    bool // omit the values
 	Reverse    bool
 	TTLs       bool // return each raw pair's remaining time to live
-	// FirstPage is how many pairs the caller expects to read. If it is positive, the first request
-	// asks for no more than that. It doesn't limit the scan.
+	// FirstPage is how many pairs the caller of All expects to read. If it is positive, the scan
+	// asks for no more than that until the caller reads on. It doesn't limit the scan.
 	FirstPage int
 }
 
@@ -68,15 +67,15 @@ func firstPairs(scan iter.Seq2[Pair, error], limit int) (pairs []Pair, _ error) 
 }
 
 // All yields every pair in a range of any size, stopping after an error. It reads in pages, one
-// request per page. Each page is read at a different time, within DefaultTimeout if ctx has no
-// deadline.
+// request per page. The pages start small, so stopping early is cheap. Each page is read at a
+// different time, within DefaultTimeout if ctx has no deadline.
 func (r Raw) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
-	return r.c.all(ctx, r, opts, math.MaxInt)
+	return r.c.all(ctx, r, opts, 0)
 }
 
-// all yields the pairs of a scan, stopping after an error. limit is the number of pairs the caller
-// wants; no further pages are requested once it is reached.
-func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit int) iter.Seq2[Pair, error] {
+// all yields the pairs of a scan, stopping after an error. needed is the number of pairs that the
+// caller is sure to read, or 0 if it may stop at any time. It doesn't limit the scan.
+func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, needed int) iter.Seq2[Pair, error] {
 	// The scan reads its bounds later, in other goroutines, when the caller may be reusing them.
 	opts.Start = bytes.Clone(opts.Start)
 	opts.End = bytes.Clone(opts.End)
@@ -87,15 +86,13 @@ func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit 
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel() // cancels the read-ahead requests
-		s := newScanner(c, r, opts)
-		left := limit
-		for left > 0 && s.more() {
-			page, err := s.next(ctx, left)
+		s := newScanner(c, r, opts, needed)
+		for s.more() {
+			page, err := s.next(ctx)
 			if err != nil {
 				yield(Pair{}, err)
 				return
 			}
-			left -= len(page)
 			for _, p := range page {
 				if !yield(p, nil) {
 					return

@@ -144,8 +144,8 @@ func TestScanCrossesRegionsInBothDirections(t *testing.T) {
 	})
 }
 
-// One region has more pairs than fit in a scan's first page, which holds 1024. The scan must return
-// all of them in order and must respect a limit that falls beyond the first page.
+// One region has more pairs than fit in a scan's first page, which holds at most 1024. The scan
+// must return all of them in order and must respect a limit beyond the first page.
 func TestScanSpansPages(t *testing.T) {
 	eachWay(t, func(t *testing.T, cluster *testCluster, c *client.Client) {
 		cluster.set(func() {

@@ -17,11 +17,13 @@ import (
 	"tinykv/kv/region"
 )
 
-// The page limit doubles after each full page whose keys and values total at most smallPageBytes.
+// Each full page multiplies the page limit by pageGrowth, up to maxPagePairs or about pageBytes.
 const (
-	firstPagePairs = 1024
+	firstPagePairs = 8    // for a caller that may stop at any time
+	maxFirstPairs  = 1024 // for a caller that needs many pairs, whose size is still unknown
+	pageGrowth     = 4
 	maxPagePairs   = 64 * 1024
-	smallPageBytes = 1 << 20
+	pageBytes      = 2 << 20
 )
 
 // pageReader reads raw or transactional pairs in pages. Its methods are called concurrently.
@@ -42,6 +44,7 @@ type scanner struct {
 	done   bool        // the last part reaches the end of the scan, so rest is unused
 	window int         // how many parts are read concurrently
 	limit  int         // the maximum number of pairs per page
+	wanted int         // if positive, how many more pairs the caller expects to read
 }
 
 // scanPart is what is left of the scan in one region.
@@ -52,16 +55,19 @@ type scanPart struct {
 
 // page is the result of pageReader.page.
 type page struct {
+	limit int // as requested
 	pairs []Pair
 	next  []byte
 	more  bool
 	err   error
 }
 
-func newScanner(c *Client, r pageReader, opts ScanOptions) *scanner {
-	s := &scanner{c: c, reader: r, rest: opts, window: 1, limit: firstPagePairs}
-	if opts.FirstPage > 0 {
-		s.limit = min(s.limit, opts.FirstPage)
+// newScanner returns a scanner. needed is as for Client.all.
+func newScanner(c *Client, r pageReader, opts ScanOptions, needed int) *scanner {
+	s := &scanner{c: c, reader: r, rest: opts, window: 1, limit: firstPagePairs, wanted: opts.FirstPage}
+	if needed > 0 {
+		s.limit = min(needed, maxFirstPairs)
+		s.wanted = needed
 	}
 	return s
 }
@@ -69,16 +75,20 @@ func newScanner(c *Client, r pageReader, opts ScanOptions) *scanner {
 // more reports whether there may be another page.
 func (s *scanner) more() bool { return len(s.parts) > 0 || !s.done }
 
-// next returns the next page, which may be empty. limit is the number of pairs the caller still
-// wants; the page may hold more.
-func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
+// next returns the next page, which may be empty.
+func (s *scanner) next(ctx context.Context) ([]Pair, error) {
+	limit := s.limit
+	if s.wanted > 0 {
+		limit = min(limit, s.wanted)
+	}
+
 	// Fill the window with parts, and request a page for each part with no request in flight.
 	for !s.done && len(s.parts) < s.window {
 		s.addPart(ctx)
 	}
 	for i := range s.parts {
 		if p := &s.parts[i]; p.page == nil {
-			p.page = s.read(ctx, p.opts, min(limit, s.limit))
+			p.page = s.read(ctx, p.opts, limit)
 		}
 	}
 
@@ -95,18 +105,24 @@ func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 		s.parts = s.parts[1:]
 		s.window = min(2*s.window, maxGroupsAtOnce)
 	}
-	s.growPages(got.pairs)
+	s.wanted -= len(got.pairs)
+	s.resizePages(got)
 	return got.pairs, nil
 }
 
-// growPages doubles the page limit if the last page was full but small in bytes.
-func (s *scanner) growPages(last []Pair) {
+// resizePages sets the page limit after a page has arrived. A full page may hold few pairs, because
+// the store also counts locked keys that turn out to have no value.
+func (s *scanner) resizePages(last page) {
+	if last.more {
+		s.limit = min(max(s.limit, pageGrowth*last.limit), maxPagePairs)
+	}
 	size := 0
-	for _, p := range last {
+	for _, p := range last.pairs {
 		size += len(p.Key) + len(p.Value)
 	}
-	if len(last) == s.limit && size <= smallPageBytes {
-		s.limit = min(2*s.limit, maxPagePairs)
+	if size > 0 {
+		pairBytes := size / len(last.pairs)
+		s.limit = min(s.limit, 1+pageBytes/(1+pairBytes))
 	}
 }
 
@@ -132,7 +148,7 @@ func (s *scanner) read(ctx context.Context, opts ScanOptions, limit int) <-chan 
 	go func() {
 		ctx, cancel := withDeadline(ctx)
 		defer cancel()
-		var p page
+		p := page{limit: limit}
 		p.pairs, p.next, p.more, p.err = s.reader.page(ctx, opts, limit)
 		result <- p
 	}()

@@ -29,16 +29,17 @@ func TestPagesOfAScanGrowWhileTheyAreSmall(t *testing.T) {
 	c, _ := newScriptedClient(t)
 	defer c.Close()
 	// The map gives, for each value size, the number of pairs in each of the first pages. The
-	// number doubles until it reaches maxPagePairs or a page exceeds smallPageBytes (1 MiB).
+	// number grows until it reaches maxPagePairs or a page has pageBytes (2 MiB).
 	for valueBytes, want := range map[int][]int{
-		1:    {1024, 2048, 4096, 8192, 16384, 32768, 65536, 65536},
-		500:  {1024, 2048, 4096, 4096},
-		2000: {1024, 1024},
+		1:        {8, 32, 128, 512, 2048, 8192, 32768, 65536, 65536},
+		2000:     {8, 32, 128, 512, 1049, 1049},
+		30 << 10: {8, 32, 69, 69},
+		4 << 20:  {8, 1, 1},
 	} {
-		s := newScanner(c, endlessRegion{Value: make([]byte, valueBytes)}, ScanOptions{})
+		s := newScanner(c, endlessRegion{Value: make([]byte, valueBytes)}, ScanOptions{}, 0)
 		var got []int
 		for range want {
-			page, err := s.next(t.Context(), 1_000_000)
+			page, err := s.next(t.Context())
 			require.NoError(t, err)
 			got = append(got, len(page))
 		}

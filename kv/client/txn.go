@@ -42,7 +42,7 @@ type Txn struct {
 	stores    mortalStores
 	core      *percolator.Transaction
 	snapshot  percolator.Snapshot // at the start timestamp, unless Run locked keys first
-	front     front
+	gaps      gaps
 	stopBeats func() // stops the heartbeats; nil until keepLocks or finish
 	released  bool   // finish released the locks or is doing so in the background
 	// rollingBack is closed when a background rollback completes. It is nil if there is none to
@@ -237,12 +237,18 @@ func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commi
 // Set sets key to value when the transaction commits. It fails if the transaction writes too much
 // or has ended.
 func (t *Txn) Set(key, value []byte) error {
-	t.front.added(key)
+	t.gaps.fill(key)
 	return t.core.Set(key, value)
 }
 
 // Delete removes key when the transaction commits.
-func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
+func (t *Txn) Delete(key []byte) error {
+	if err := t.core.Delete(key); err != nil {
+		return err
+	}
+	t.gaps.clear(key)
+	return nil
+}
 
 // LockAtCommit makes keys that the transaction has only read conflict as if it had written them:
 // Commit fails if another transaction has written or locked any of them since this one began. This
@@ -280,7 +286,7 @@ func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	for _, key := range keys { // a locked key may have a value that the snapshot lacks
-		t.front.added(key)
+		t.gaps.fill(key)
 	}
 	t.keepLocks() // start the heartbeats now: the first keys may be locked long before the last
 	if err := t.core.LockKeys(ctx, keys...); err != nil || t.inRun {

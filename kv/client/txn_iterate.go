@@ -16,14 +16,7 @@ import (
 // All yields the pairs in a range of any size, stopping after an error. It doesn't see writes that
 // the transaction makes during iteration.
 func (t *Txn) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
-	t.core.RecordScan(opts.bounds())
-	changes, err := t.changesIn(opts, math.MaxInt)
-	if err != nil {
-		return func(yield func(Pair, error) bool) { yield(Pair{}, err) }
-	}
-	snapshot := snapshotReader{t.c, t.reader().Snapshot}
-	stored := t.c.all(ctx, snapshot, opts, math.MaxInt) // no limit
-	return merge(opts, changes, t.explainEach(stored))
+	return t.scan(ctx, opts, 0)
 }
 
 // AllAt yields the pairs in a range as of ts, stopping after an error. ts must be a timestamp from
@@ -31,35 +24,56 @@ func (t *Txn) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] 
 // client's HoldSafePoint prevents that.
 func (c *Client) AllAt(ctx context.Context, ts uint64, opts ScanOptions) iter.Seq2[Pair, error] {
 	snapshot := percolator.Snapshot{Cluster: txnStores{c}, TS: ts}
-	return c.all(ctx, snapshotReader{c, snapshot}, opts, math.MaxInt)
+	return c.all(ctx, snapshotReader{c, snapshot}, opts, 0)
 }
 
-// Scan returns the first pairs in a range, up to limit, and asks no region for more pairs than it
-// needs. A negative limit is an error.
+// Scan returns the first pairs in a range, up to limit. It asks no region for more than that,
+// unless the transaction has deleted keys in the range. A negative limit is an error.
 func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	t.core.RecordScan(opts.bounds())
-	rest := t.front.narrow(opts)
-	changes, err := t.changesIn(rest, limit)
-	if err != nil {
+	if err := t.core.Err(); err != nil { // even if the limit is 0
 		return nil, err
 	}
+	return firstPairs(t.scan(ctx, opts, limit), limit)
+}
 
-	// Each delete in the transaction may hide a stored pair, so request one extra pair per delete.
-	storedLimit := limit
-	for _, c := range changes {
-		if !c.Found && storedLimit < math.MaxInt {
-			storedLimit++
+// changeSeq yields a transaction's changes by key, in scan order.
+type changeSeq = iter.Seq2[[]byte, *percolator.Change]
+
+// scan implements All and Scan. needed is as for Client.all.
+func (t *Txn) scan(ctx context.Context, opts ScanOptions, needed int) iter.Seq2[Pair, error] {
+	t.core.RecordScan(opts.bounds())
+	rest, isEmpty := t.gaps.skip(opts)
+	lower, upper := rest.bounds()
+	changes, err := t.core.Changes(lower, upper, rest.Reverse)
+	if err != nil || isEmpty {
+		return func(yield func(Pair, error) bool) {
+			if err != nil {
+				yield(Pair{}, err)
+			}
 		}
 	}
 	snapshot := snapshotReader{t.c, t.reader().Snapshot}
-	stored := t.c.all(ctx, snapshot, rest, storedLimit)
-	pairs, err := firstPairs(merge(rest, changes, t.explainEach(stored)), limit)
-	if err == nil && len(pairs) > 0 {
-		t.front.found(opts, pairs[0].Key)
+	stored := t.c.all(ctx, snapshot, rest, withDeletes(needed, changes))
+	return t.gaps.watch(opts, merge(rest, changes, t.explainEach(stored)))
+}
+
+// withDeletes returns how many stored pairs to request for a scan that needs n pairs. A delete may
+// hide a stored pair, so each delete among the first n changes adds one. Later deletes are probably
+// beyond the result. If they aren't, the scan requests another page.
+func withDeletes(n int, changes changeSeq) int {
+	left := n
+	for _, c := range changes {
+		if left <= 0 || n == math.MaxInt {
+			break
+		}
+		left--
+		if !c.Found {
+			n++
+		}
 	}
-	return pairs, err
+	return n
 }
 
 // explainEach passes a scan's error through watchedStores.explain.
@@ -76,16 +90,9 @@ func (t *Txn) explainEach(stored iter.Seq2[Pair, error]) iter.Seq2[Pair, error] 
 	}
 }
 
-// changesIn returns the transaction's changes within a range that the first limit pairs depend on,
-// in scan order.
-func (t *Txn) changesIn(opts ScanOptions, limit int) ([]percolator.Change, error) {
-	lower, upper := opts.bounds()
-	return t.core.FirstChanges(lower, upper, opts.Reverse, limit)
-}
-
 // merge yields the stored pairs with the transaction's changes applied: a change adds, replaces or
 // removes a pair. Both changes and stored must be in scan order.
-func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair, error]) iter.Seq2[Pair, error] {
+func merge(opts ScanOptions, changes changeSeq, stored iter.Seq2[Pair, error]) iter.Seq2[Pair, error] {
 	before := func(a, b []byte) bool {
 		if opts.Reverse {
 			a, b = b, a
@@ -93,12 +100,14 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 		return bytes.Compare(a, b) < 0
 	}
 	return func(yield func(Pair, error) bool) {
-		left := changes // the changes not yet merged
+		pull, stop := iter.Pull2(changes)
+		defer stop()
+		_, next, _ := pull() // the first change not yet merged, or nil
 		// yieldChange takes the next change and yields it, unless it leaves the key without a
 		// value. It reports whether iteration should continue.
 		yieldChange := func() bool {
-			c := left[0]
-			left = left[1:]
+			c := *next
+			_, next, _ = pull()
 			if opts.KeyOnly {
 				c.Value = nil
 			}
@@ -114,13 +123,13 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 				return
 			}
 			// Changes to earlier keys come first. These keys have no stored pair.
-			for len(left) > 0 && before(left[0].Key, pair.Key) {
+			for next != nil && before(next.Key, pair.Key) {
 				if !yieldChange() {
 					return
 				}
 			}
 			var more bool
-			if len(left) > 0 && bytes.Equal(left[0].Key, pair.Key) {
+			if next != nil && bytes.Equal(next.Key, pair.Key) {
 				more = yieldChange() // the change replaces the stored pair
 			} else {
 				more = yield(pair, nil)
@@ -130,7 +139,7 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 			}
 		}
 		// The remaining changes come after the last stored pair.
-		for len(left) > 0 {
+		for next != nil {
 			if !yieldChange() {
 				return
 			}

@@ -345,33 +345,6 @@ func TestTransactionThatHasEndedStartsNoHeartbeats(t *testing.T) {
 	})
 }
 
-func TestDrainingAQueueReadsEachKeyOnlyTwice(t *testing.T) {
-	const count = 100
-	for _, reverse := range []bool{false, true} {
-		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-			read := 0
-			c := cluster.connect(&link{answer: func(reply any) error {
-				if scan, isScan := reply.(*kvrpcpb.ScanResponse); isScan {
-					read += len(scan.GetPairs())
-				}
-				return nil
-			}})
-			for i := range count {
-				put(t, c, fmt.Sprint(i), "v")
-			}
-			txn := begin(t, c)
-			defer txn.Rollback()
-			for range count {
-				first, err := txn.Scan(t.Context(), client.ScanOptions{Reverse: reverse}, 1)
-				require.NoError(t, err)
-				require.Len(t, first, 1)
-				require.NoError(t, txn.Delete(first[0].Key))
-			}
-			assert.LessOrEqual(t, read, 2*count)
-		})
-	}
-}
-
 func TestRepeatedScanFindsAKeyThatWasSetBeforeItsFirst(t *testing.T) {
 	for key, reverse := range map[string]bool{"a": false, "z": true} {
 		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {

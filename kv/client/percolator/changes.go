@@ -4,60 +4,48 @@ package percolator
 
 import (
 	"bytes"
+	"iter"
 
-	"github.com/petar/GoLLRB/llrb"
+	"github.com/RaduBerinde/btreemap"
 )
 
-// FirstChanges returns the changes to keys from lower (inclusive) to upper (exclusive), in the
-// order of a scan. An empty key means no bound. It stops after limit changes that have a value,
-// because a scan for limit pairs can't get past those. To scan the transaction, scan its Snapshot
-// and apply these changes. Errors: ErrEnded, or the error of a failed LockKeys.
-func (t *Transaction) FirstChanges(lower, upper []byte, descending bool, limit int) ([]Change, error) {
-	if t.failed != nil || len(t.changes) == 0 {
+// changeTree holds changes by key. It is a copy-on-write B-tree, so a clone takes constant time.
+type changeTree = btreemap.BTreeMap[[]byte, *Change]
+
+// treeDegree is small because the first write after a scan copies a node on each level.
+const treeDegree = 8
+
+// Changes yields the changes to keys from lower (inclusive) to upper (exclusive), in the order of a
+// scan. An empty key means no bound. Later changes don't affect the result. The caller must not
+// modify the keys and values. To scan the transaction, scan its Snapshot and apply these changes.
+// Errors: ErrEnded, or the error of a failed LockKeys.
+func (t *Transaction) Changes(lower, upper []byte, descending bool) (iter.Seq2[[]byte, *Change], error) {
+	if t.failed != nil {
 		return nil, t.failed
 	}
-	within := span{lower: string(lower), upper: string(upper)}
-	var changes []Change
-	visit := func(item llrb.Item) (more bool) {
-		c := t.changes[string(item.(llrb.String))]
-		if limit <= 0 || !within.contains(c.Key) {
-			return descending && bytes.Equal(c.Key, upper) // a descending walk may begin at upper itself
+	if t.ordered == nil { // a transaction that never scans doesn't pay for the tree
+		t.ordered = btreemap.New[[]byte, *Change](treeDegree, bytes.Compare)
+		for _, c := range t.changes {
+			t.ordered.ReplaceOrInsert(c.Key, new(c))
 		}
-		if c.Found {
-			limit--
-		}
-		c.Key, c.Value = bytes.Clone(c.Key), bytes.Clone(c.Value)
-		changes = append(changes, c)
-		return true
 	}
-	switch keys := t.orderedKeys(); {
-	case !descending:
-		keys.AscendGreaterOrEqual(llrb.String(lower), visit)
-	case len(upper) > 0:
-		keys.DescendLessOrEqual(llrb.String(upper), visit)
-	default:
-		keys.DescendLessOrEqual(keys.Max(), visit)
+	from, to := btreemap.GE(bytes.Clone(lower)), btreemap.Max[[]byte]()
+	if len(upper) > 0 {
+		to = btreemap.LT(bytes.Clone(upper))
 	}
-	return changes, nil
+	if descending {
+		return t.ordered.Clone().Descend(to, from), nil
+	}
+	return t.ordered.Clone().Ascend(from, to), nil
 }
 
-// orderedKeys returns the keys of t.changes. The first scan builds the tree, so a transaction that
-// never scans doesn't pay for it.
-func (t *Transaction) orderedKeys() *llrb.LLRB {
-	if t.ordered == nil {
-		t.ordered = llrb.New()
-		for key := range t.changes {
-			t.ordered.ReplaceOrInsert(llrb.String(key))
-		}
-	}
-	return t.ordered
-}
+// Err returns why the transaction can't continue, or nil if it can.
+func (t *Transaction) Err() error { return t.failed }
 
 // putChange adds or replaces the change to a key.
 func (t *Transaction) putChange(c Change) {
-	key := string(c.Key)
-	t.changes[key] = c
+	t.changes[string(c.Key)] = c
 	if t.ordered != nil {
-		t.ordered.ReplaceOrInsert(llrb.String(key))
+		t.ordered.ReplaceOrInsert(c.Key, new(c))
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Writes alternate with scans. The model sorts and filters all the written keys.
-func TestFirstChangesMatchASortedList(t *testing.T) {
+func TestChangesMatchASortedList(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	bound := func() string { return "abcdefghijklmnop"[random.IntN(15):][:random.IntN(3)] }
 	core, err := Begin(t.Context(), &changedCluster{})
@@ -31,41 +31,27 @@ func TestFirstChangesMatchASortedList(t *testing.T) {
 
 		within := span{lower: bound(), upper: bound()}
 		descending := random.IntN(2) == 0
-		limit := random.IntN(5)
 		keys := slices.Sorted(maps.Keys(hasValue))
 		if descending {
 			slices.Reverse(keys)
 		}
 		var want, got []string
-		left := limit
 		for _, key := range keys {
-			if left > 0 && within.contains([]byte(key)) {
-				want = append(want, key)
-				if hasValue[key] {
-					left--
-				}
+			if within.contains([]byte(key)) {
+				want = append(want, fmt.Sprint(key, hasValue[key]))
 			}
 		}
-		changes, err := core.FirstChanges([]byte(within.lower), []byte(within.upper), descending, limit)
+		changes, err := core.Changes([]byte(within.lower), []byte(within.upper), descending)
 		require.NoError(t, err)
-		for _, c := range changes {
-			got = append(got, string(c.Key))
-		}
-		require.Equal(t, want, got, "%+v, descending %v, limit %d", within, descending, limit)
-	}
-}
 
-func TestShortScanDoesNotCopyAllChanges(t *testing.T) {
-	core, err := Begin(t.Context(), &changedCluster{})
-	require.NoError(t, err)
-	written := 0
-	setAndScan := func() {
-		written++
-		assert.NoError(t, core.Set(fmt.Append(nil, written), []byte("value")))
-		_, err := core.FirstChanges(nil, nil, false, 1)
-		assert.NoError(t, err)
+		// The result must not show this later write.
+		hasValue[key] = !hasValue[key]
+		require.NoError(t, core.change(Change{Key: []byte(key), Found: hasValue[key]}))
+		for key, c := range changes {
+			got = append(got, fmt.Sprint(string(key), c.Found))
+		}
+		require.Equal(t, want, got, "%+v, descending %v", within, descending)
 	}
-	assert.Less(t, testing.AllocsPerRun(5000, setAndScan), 30.0)
 }
 
 func TestKeyFromLockFirstStaysContendedIfItIsLockedAtCommit(t *testing.T) {

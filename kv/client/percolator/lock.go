@@ -99,7 +99,7 @@ func (t *Transaction) recordLocks(keys []txn.LockKey, values []txn.LockedKey) {
 			c.Value, c.Found = values[i].Value, values[i].Found
 			t.bytes += len(c.Key) + len(c.Value)
 		}
-		t.changes[string(k.Key)] = c
+		t.putChange(c)
 	}
 }
 

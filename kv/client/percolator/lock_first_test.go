@@ -79,9 +79,6 @@ func TestCallerMayEditALockedValue(t *testing.T) {
 	values, err := view.BatchGet(t.Context(), lockedKey)
 	require.NoError(t, err)
 	values["a"][0]++
-	changes, err := view.FirstChanges(nil, nil, false, 1)
-	require.NoError(t, err)
-	changes[0].Value[1]++
 	_, err = view.BatchGet(t.Context(), otherKey)
 	assert.NoError(t, err, "the key has not changed in the store")
 }

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/petar/GoLLRB/llrb"
-
 	"tinykv/kv/txn"
 )
 
@@ -33,7 +31,7 @@ type Transaction struct {
 	changes map[string]Change // by key
 	bytes   int               // the size of their keys and values
 	checked map[string]bool   // keys passed to LockAtCommit
-	ordered *llrb.LLRB        // see orderedKeys; add a key with putChange
+	ordered *changeTree       // nil until the first scan; set a value with putChange
 
 	reads    map[span]bool // what the transaction has read without a lock
 	readTS   uint64        // the timestamp of those reads: TS, or that of LockFirst's snapshot
