@@ -3,6 +3,7 @@
 package client
 
 import (
+	"context"
 	"maps"
 	"sync"
 )
@@ -41,5 +42,21 @@ func (b *background) wait() {
 	b.mu.Unlock()
 	for done := range running {
 		<-done
+	}
+}
+
+// progressKey is the context key for withProgress.
+type progressKey struct{}
+
+// withProgress returns a context in which a transactional command on many keys calls f after each
+// successful request. The context carries f through package percolator, as in net/http/httptrace.
+func withProgress(ctx context.Context, f func()) context.Context {
+	return context.WithValue(ctx, progressKey{}, f)
+}
+
+// reportProgress calls the function passed to withProgress, if there is one.
+func reportProgress(ctx context.Context) {
+	if f, found := ctx.Value(progressKey{}).(func()); found {
+		f()
 	}
 }

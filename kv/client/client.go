@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -31,7 +32,7 @@ const (
 	attemptTimeout = 5 * time.Second
 	// addressTimeout bounds the lookup of an unknown store. The client can then try another peer.
 	addressTimeout = 500 * time.Millisecond
-	// closeTimeout bounds how long Close waits for committed transactions that still hold locks.
+	// closeTimeout is how long Close waits for ended transactions to release their next locks.
 	closeTimeout = 2 * time.Second
 	// maxUnfinished is how many transactions may be releasing their locks in the background. Beyond
 	// that, Commit waits for its own locks to be released, until its context is done.
@@ -94,6 +95,8 @@ type Client struct {
 
 	followerReads bool // see Options
 
+	closing atomic.Pointer[time.Timer] // Close's timeout; nil until Close is called
+
 	unfinished background         // transactions that are releasing their locks in the background
 	probes     singleflight.Group // lets all attempts on one peer share a probe; see hanging_leader.go
 
@@ -148,12 +151,15 @@ func New(opts Options) (*Client, error) {
 // it.
 func (c *Client) Scheduler() *scheduler.Client { return c.scheduler }
 
-// Close cancels all calls and closes all connections. It first waits up to closeTimeout for
-// transactions that have ended to release their locks, because leftover locks would delay other
-// clients. Calling Close again has no effect.
+// Close cancels all calls and closes all connections. It first waits for transactions that have
+// ended to release their locks, because leftover locks would delay other clients. It gives up if no
+// lock is released for two seconds. Calling Close again has no effect.
 func (c *Client) Close() error {
 	timeout := time.AfterFunc(closeTimeout, c.close)
 	defer timeout.Stop()
+	if !c.closing.CompareAndSwap(nil, timeout) {
+		timeout.Stop() // the first call's timeout applies
+	}
 
 	c.unfinished.wait() // the timeout cancels these transactions
 	c.close()

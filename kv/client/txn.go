@@ -377,12 +377,23 @@ func (t *Txn) finish() (released <-chan struct{}, overLimit bool) {
 		return nil, false
 	}
 	t.released = true
-	released, others := t.c.unfinished.start(func() {
-		ctx, cancel := withDeadline(t.c.ctx)
-		defer cancel()
-		_ = t.core.Finish(ctx) // if this fails, the next client to encounter the locks releases them
-	})
+	released, others := t.c.unfinished.start(t.releaseLocks)
 	return released, others >= maxUnfinished
+}
+
+// releaseLocks runs for as long as it makes progress, since a transaction may have millions of
+// locks. If it fails, the next client to encounter the locks releases them.
+func (t *Txn) releaseLocks() {
+	ctx, cancel := context.WithCancel(t.c.ctx)
+	defer cancel()
+	timeout := time.AfterFunc(DefaultTimeout, cancel)
+	defer timeout.Stop()
+	_ = t.core.Finish(withProgress(ctx, func() {
+		timeout.Reset(DefaultTimeout)
+		if closing := t.c.closing.Load(); closing != nil {
+			closing.Reset(closeTimeout)
+		}
+	}))
 }
 
 // keepLocks starts the heartbeats, which keep the transaction's locks from expiring. The first one

@@ -72,6 +72,7 @@ func (s txnStores) onKeys(
 			if err := toTxnError(startTS, keyErrors(res)...); err != nil {
 				return err
 			}
+			reportProgress(ctx)
 			return done(res)
 		},
 	}

@@ -317,6 +317,53 @@ func TestCloseWhileTransactionsCommit(t *testing.T) {
 	})
 }
 
+// Each request takes a second, and the release takes longer than both timeouts.
+func TestCloseWaitsWhileLocksAreBeingReleased(t *testing.T) {
+	for name, end := range map[string]func(*testing.T, *client.Txn){
+		"commit":   func(t *testing.T, txn *client.Txn) { require.NoError(t, txn.Commit(t.Context())) },
+		"rollback": func(_ *testing.T, txn *client.Txn) { txn.Rollback() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			const regions = 200
+			var bounds []string
+			var keys [][]byte
+			for i := range regions {
+				bounds = append(bounds, fmt.Sprintf("k%03d", i))
+				keys = append(keys, []byte(bounds[i]))
+			}
+			inVirtualTime(t, bounds, func(t *testing.T, cluster *txnCluster) {
+				c := cluster.connect(&link{arrives: func(req any) bool {
+					switch req.(type) {
+					case *kvrpcpb.CommitRequest, *kvrpcpb.BatchRollbackRequest:
+						time.Sleep(time.Second)
+					}
+					return true
+				}})
+				txn := begin(t, c)
+				require.NoError(t, txn.LockKeys(t.Context(), keys...))
+				end(t, txn)
+				start := time.Now()
+				require.NoError(t, c.Close())
+				assert.Greater(t, time.Since(start), client.DefaultTimeout)
+				assert.Zero(t, len(cluster.locks()))
+			})
+		})
+	}
+}
+
+func TestCloseGivesUpIfNoLockIsReleased(t *testing.T) {
+	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{arrives: func(req any) bool {
+			_, isCommit := req.(*kvrpcpb.CommitRequest)
+			return !isCommit
+		}})
+		put(t, c, "a", "1", "z", "1")
+		start := time.Now()
+		require.NoError(t, c.Close())
+		assert.InDelta(t, 2*time.Second, time.Since(start), float64(latency))
+	})
+}
+
 func TestTransactionThatHasEndedRefusesAllCalls(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		txn := begin(t, cluster.connect(&link{}))
