@@ -253,7 +253,8 @@ func runGet(ctx context.Context, s *Shell, in input) (result, error) {
 		s.noteOtherAPI(ctx, in.args[0])
 	}
 	if !found || !in.has("file") {
-		return newValue(got, found), nil
+		room := s.room()
+		return newValue(room.take(got), found), nil
 	}
 	err = s.create(ctx, in.flags["file"], func(w io.Writer) error {
 		_, err := w.Write(got)
@@ -301,21 +302,43 @@ func runDeleteRange(ctx context.Context, s *Shell, in input) (result, error) {
 }
 
 func runBatchGet(ctx context.Context, s *Shell, in input) (result, error) {
+	room, batch := s.room(), len(in.args)
+	if room != unlimitedRoom {
+		batch = 1 // the first value may fill the room
+	}
+	res, size := values{}, 0
+	for rest := in.args; len(rest) > 0 && room > 0; batch *= 2 {
+		keys := rest[:min(batch, len(rest))]
+		rest = rest[len(keys):]
+		pairs, err := s.getPairs(ctx, keys)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range pairs {
+			p = pair{Key: room.take(p.Key), Value: room.take(p.Value)}
+			res.Values = append(res.Values, p)
+			size += len(p.Value)
+		}
+	}
+	if size > maxBatchGetBytes {
+		return nil, fmt.Errorf("the values exceed %d MiB: ask for fewer keys, or use export", maxBatchGetBytes>>20)
+	}
+	return res, nil
+}
+
+// getPairs returns a pair for each key, in the same order.
+func (s *Shell) getPairs(ctx context.Context, keys [][]byte) (pairs []pair, _ error) {
 	// The client would copy a value for each time that its key is listed.
-	keys := slices.CompactFunc(slices.SortedFunc(slices.Values(in.args), bytes.Compare), bytes.Equal)
-	found, err := s.kv().BatchGet(ctx, keys)
+	distinct := slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal)
+	found, err := s.kv().BatchGet(ctx, distinct)
 	if err != nil {
 		return nil, err
 	}
-	res, size := values{}, 0
-	for _, key := range in.args {
-		i, _ := slices.BinarySearchFunc(keys, key, bytes.Compare)
-		res.Values = append(res.Values, pair{Key: key, Value: found[i]})
-		if size += len(found[i]); size > maxBatchGetBytes {
-			return nil, fmt.Errorf("the values exceed %d MiB: ask for fewer keys, or use export", maxBatchGetBytes>>20)
-		}
+	for _, key := range keys {
+		i, _ := slices.BinarySearchFunc(distinct, key, bytes.Compare)
+		pairs = append(pairs, pair{Key: key, Value: found[i]})
 	}
-	return res, nil
+	return pairs, nil
 }
 
 func runBatchPut(ctx context.Context, s *Shell, in input) (result, error) {
@@ -358,7 +381,9 @@ func runCAS(ctx context.Context, s *Shell, in input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return swapResult{Swapped: swapped.Succeeded, Previous: newValue(swapped.Previous, swapped.Existed)}, nil
+	room := s.room()
+	previous := newValue(room.take(swapped.Previous), swapped.Existed)
+	return swapResult{Swapped: swapped.Succeeded, Previous: previous}, nil
 }
 
 type swapResult struct {

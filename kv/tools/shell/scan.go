@@ -71,10 +71,15 @@ func runScan(reverse bool) func(context.Context, *Shell, input) (result, error) 
 }
 
 // pairs yields the pairs in a range, stopping after an error. The timeout applies to each wait for
-// the cluster, and not to the time that the caller spends on a pair.
+// the cluster, and not to the time that the caller spends on a pair. It stops after the pair that
+// fills the room for the output, and shortens that pair's value.
 func (s *Shell) pairs(ctx context.Context, opts client.ScanOptions) iter.Seq2[client.Pair, error] {
 	timeout := cmp.Or(max(s.opts.Timeout, 0), client.DefaultTimeout)
+	if s.room() != unlimitedRoom {
+		opts.FirstPage = 1 // the first value may fill the room
+	}
 	return func(yield func(client.Pair, error) bool) {
+		room := s.room()
 		reading, cancel := context.WithTimeout(ctx, distantDeadline)
 		defer cancel()
 		watchdog := time.AfterFunc(timeout, cancel)
@@ -87,7 +92,9 @@ func (s *Shell) pairs(ctx context.Context, opts client.ScanOptions) iter.Seq2[cl
 			if p.Value == nil && !opts.KeyOnly { // a transaction may return an empty value as nil
 				p.Value = []byte{}
 			}
-			if !yield(p, err) {
+			room.take(p.Key)
+			p.Value = room.take(p.Value)
+			if !yield(p, err) || room == 0 {
 				return
 			}
 			watchdog.Reset(timeout)

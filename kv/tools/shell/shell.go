@@ -98,6 +98,9 @@ type Options struct {
 
 	Out io.Writer // results
 	Err io.Writer // errors, notices and progress
+	// OutputLimit, if positive, says that Out fails after this many bytes from one command. The
+	// shell ignores it if Files is set, because a file must get whole values.
+	OutputLimit int
 	// Terminal means that a person reads Out, on a terminal or on a page.
 	Terminal bool
 	JSON     bool // print each result as one line of JSON

@@ -248,6 +248,7 @@ func runMVCC(ctx context.Context, s *Shell, in input) (result, error) {
 		return nil, err
 	}
 	res := mvccResult{Versions: []shownVersion{}}
+	room := s.room()
 	if l := records.Lock; l != nil {
 		res.Lock = &shownLock{Kind: l.Kind.String(), Started: l.StartTS, primary: l.Primary}
 		res.Lock.Primary, res.Lock.PrimaryBase64 = textOrBase64(l.Primary)
@@ -258,7 +259,7 @@ func runMVCC(ctx context.Context, s *Shell, in input) (result, error) {
 	for _, v := range records.Versions {
 		shown := shownVersion{Committed: v.CommitTS, Kind: v.Kind.String(), Started: v.StartTS}
 		if v.Kind == mvcc.KindPut {
-			shown.content = newContent(v.ShortValue)
+			shown.content = newContent(room.take(v.ShortValue))
 		}
 		res.Versions = append(res.Versions, shown)
 	}

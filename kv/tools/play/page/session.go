@@ -51,6 +51,7 @@ func (cfg Config) session(r *http.Request, s socket) {
 	opts := cfg.Shell
 	opts.Out, opts.Err = &output, &notices
 	opts.Terminal, opts.Files = true, false
+	opts.OutputLimit = maxOutputBytes
 	sh := shell.New(opts)
 	defer func() { sh.Close() }()
 	sh.Resume(shell.State{InTransaction: r.FormValue("inTransaction") == "true", CF: r.FormValue("cf")})
