@@ -62,32 +62,40 @@ func (e *Engine) countMiss(snap *pebble.Snapshot, key []byte) {
 
 // countSteps counts the steps wasted by an iterator that represents the given number of reads.
 func (e *Engine) countSteps(iter *pebble.Iterator, reads int64) {
-	stats := iter.Stats()
-	taken := stats.ForwardStepCount[pebble.InternalIterCall] + stats.ReverseStepCount[pebble.InternalIterCall]
-	wanted := stats.ForwardStepCount[pebble.InterfaceCall] + stats.ReverseStepCount[pebble.InterfaceCall]
-
 	// Steps beyond the memtable's size were in tables, where a flush doesn't help.
-	steps := min(int64(taken-wanted), e.dead.written.Load())
-	if steps >= harmlessSteps {
+	steps, _ := wastedSteps(iter)
+	if steps = min(steps, e.dead.written.Load()); steps >= harmlessSteps {
 		e.waste(steps * reads)
 	}
+}
+
+// wastedSteps returns how many dead entries an iterator has passed, and in how many moves.
+func wastedSteps(iter *pebble.Iterator) (steps, moves int64) {
+	const inner, outer = pebble.InternalIterCall, pebble.InterfaceCall
+	stats := iter.Stats()
+	taken := stats.ForwardStepCount[inner] + stats.ReverseStepCount[inner]
+	taken += int(stats.InternalStats.PointsCoveredByRangeTombstones)
+	wanted := stats.ForwardStepCount[outer] + stats.ReverseStepCount[outer]
+	seeks := stats.ForwardSeekCount[outer] + stats.ReverseSeekCount[outer]
+	return int64(taken - wanted), int64(wanted + seeks)
 }
 
 // waste counts wasted steps, and starts a flush if one is due.
 func (e *Engine) waste(steps int64) {
 	if e.dead.wasted.Add(steps) > flushSteps+flushStepsPerEntry*e.dead.written.Load() {
-		e.flushInBackground()
+		e.inBackground(&e.dead.flushing, e.db.Flush)
 	}
 }
 
-// flushInBackground starts a flush, unless it is already running one or the engine is closing.
-func (e *Engine) flushInBackground() {
-	if e.dead.flushing.Swap(true) || e.gate.Enter() != nil {
+// inBackground starts work that speeds up reads, unless it is already running or the engine is
+// closing.
+func (e *Engine) inBackground(running *atomic.Bool, work func() error) {
+	if running.Swap(true) || e.gate.Enter() != nil {
 		return
 	}
 	go func() {
 		defer e.gate.Leave()
-		defer e.dead.flushing.Store(false)
-		_ = e.db.Flush() // the process exits on a disk error (fs.go)
+		defer running.Store(false)
+		_ = work() // the process exits on a disk error (fs.go), and reads report corruption
 	}()
 }

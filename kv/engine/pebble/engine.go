@@ -33,6 +33,7 @@ type Engine struct {
 	buffer     writeBuffer
 	stalls     stalls
 	dead       deadEntries
+	runs       deadRuns
 	tombstones tombstones
 }
 

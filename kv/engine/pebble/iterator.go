@@ -19,12 +19,20 @@ type iterator struct {
 	moved   bool             // false means unpositioned
 	onPair  bool
 	loaded  int    // the size of the last value read
-	scratch []byte // the seek key, with its prefix
+	scratch []byte // the seek key, or the key that First or Last found, with its prefix
 	err     error
 }
 
-func (it *iterator) First() bool { return it.move((*pebble.Iterator).First) }
-func (it *iterator) Last() bool  { return it.move((*pebble.Iterator).Last) }
+func (it *iterator) First() bool { return it.moveToEnd((*pebble.Iterator).First) }
+func (it *iterator) Last() bool  { return it.moveToEnd((*pebble.Iterator).Last) }
+
+// moveToEnd is like move, and remembers the key that it finds for countRun.
+func (it *iterator) moveToEnd(step func(*pebble.Iterator) bool) bool {
+	if it.move(step) {
+		it.encode(it.Key())
+	}
+	return it.Valid()
+}
 
 func (it *iterator) SeekGE(key []byte) bool {
 	return it.move(func(p *pebble.Iterator) bool { return p.SeekGE(it.encode(key)) })
@@ -108,6 +116,7 @@ func (it *iterator) release() {
 	it.onPair = false
 	it.moved = true
 	if it.iter != nil {
+		it.s.e.countRun(it.iter, it.cf, it.scratch)
 		it.s.returnIterator(it.cf, it.iter, it.loaded)
 		it.iter = nil
 	}
