@@ -90,7 +90,7 @@ func createIndexes(r *request) bson.D {
 	indexes := slices.Clone(old)
 	var refusal error
 	for _, spec := range specs {
-		x := compileIndex(withField(spec, "background", missing{}))
+		x := compileIndex(withoutField(spec, "background"))
 		x.isNew = true
 		refusal = cmp.Or(refusal, x.unsupported)
 		i := slices.IndexFunc(indexes, func(other index) bool { return other.name == x.name })

@@ -50,7 +50,7 @@ func keysAt(doc bson.D, path string) []string {
 	parts := strings.Split(path, ".")
 	values, _ := indexedAt(doc, parts)
 	keys := sortKeys(values)
-	for _, value := range valuesAt(doc, parts) {
+	for _, value := range (fieldIndex{}).valuesAt(doc, parts) {
 		elements, isArray := value.(bson.A)
 		if !isArray {
 			elements = bson.A{unwrap(value)}

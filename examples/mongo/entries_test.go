@@ -308,3 +308,12 @@ func TestSortLooksBeyondTheEntriesAtEitherEnd(t *testing.T) {
 		})
 	}
 }
+
+// withField returns a copy of doc with the named field set to value. A new field comes last.
+func withField(doc bson.D, name string, value any) bson.D {
+	i := findField(doc, name)
+	if i < 0 {
+		return slices.Concat(doc, document(name, value))
+	}
+	return slices.Concat(doc[:i], document(name, value), doc[i+1:])
+}

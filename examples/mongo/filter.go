@@ -16,13 +16,44 @@ import (
 // missing is the value of a field that a document doesn't have.
 type missing struct{}
 
+// findField returns the index of the first field with a name, or -1.
+func findField(doc bson.D, name string) int {
+	return slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name })
+}
+
 // field returns the value of a top-level field, or missing{} if doc has no such field.
 func field(doc bson.D, name string) any {
-	i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name })
-	if i >= 0 {
+	if i := findField(doc, name); i >= 0 {
 		return doc[i].Value
 	}
 	return missing{}
+}
+
+// withoutField returns doc without the first field with a name. It doesn't modify doc.
+func withoutField(doc bson.D, name string) bson.D {
+	if i := findField(doc, name); i >= 0 {
+		return slices.Concat(doc[:i], doc[i+1:])
+	}
+	return doc
+}
+
+// fieldIndex finds fields by name, so that finding all fields of a wide document doesn't take
+// quadratic time. Its key is a document's first field, and the documents must not change.
+type fieldIndex map[*bson.E]map[string]int
+
+// find is like findField.
+func (x fieldIndex) find(doc bson.D, name string) int {
+	const wide = 64
+	if len(doc) < wide {
+		return findField(doc, name)
+	}
+	if x[&doc[0]] == nil {
+		x[&doc[0]] = make(map[string]int, len(doc))
+		for i, e := range slices.Backward(doc) {
+			x[&doc[0]][e.Key] = i + 1 // so that a missing name gives -1
+		}
+	}
+	return x[&doc[0]][name] - 1
 }
 
 // arrayIndex parses a path component, such as the "0" in "a.0", as an array index. It reports false
@@ -39,13 +70,15 @@ type indexed struct{ bson.A }
 
 // valuesAt returns the values at a path. There may be several or none, because a path descends into
 // every document in an array: in {a: [{b: 1}, {b: 2}]}, the path "a.b" has the values 1 and 2.
-func valuesAt(value any, path []string) (values []any) {
+func (x fieldIndex) valuesAt(value any, path []string) (values []any) {
 	if len(path) == 0 {
 		return []any{value}
 	}
 	switch v := value.(type) {
 	case bson.D:
-		return valuesAt(field(v, path[0]), path[1:])
+		if i := x.find(v, path[0]); i >= 0 {
+			return x.valuesAt(v[i].Value, path[1:])
+		}
 	case bson.A:
 		// In an array, path[0] has two meanings, and both apply. It names a field in each element
 		// that is a document. If it is a number, it also names the element at that index.
@@ -53,7 +86,7 @@ func valuesAt(value any, path []string) (values []any) {
 		for i, element := range v {
 			doc, isDoc := element.(bson.D)
 			if isDoc {
-				values = append(values, valuesAt(doc, path)...)
+				values = append(values, x.valuesAt(doc, path)...)
 			}
 			if !isIndex || i != index {
 				continue
@@ -65,7 +98,7 @@ func valuesAt(value any, path []string) (values []any) {
 			case isArray && pathEndsHere:
 				values = append(values, indexed{array})
 			case hasParts || pathEndsHere:
-				values = append(values, valuesAt(element, path[1:])...)
+				values = append(values, x.valuesAt(element, path[1:])...)
 			}
 		}
 		return values
@@ -75,7 +108,7 @@ func valuesAt(value any, path []string) (values []any) {
 
 // filter is a compiled filter.
 type filter struct {
-	matches    func(bson.D) bool
+	test       func(subject) bool
 	span              // holds the sort key of every matching document's id
 	equalities bson.D // paths and their required values; an upsert adds them to its document
 
@@ -90,11 +123,19 @@ type filter struct {
 	hasCandidates bool
 }
 
+// subject is a document that a filter tests.
+type subject struct {
+	doc bson.D
+	fieldIndex
+}
+
+func (f filter) matches(doc bson.D) bool { return f.test(subject{doc, fieldIndex{}}) }
+
 // filter compiles a filter such as {a: 1, $or: [...]}. A document matches if it passes every
 // entry's test. The filter must not be used if it has recorded an error.
 func (a *arguments) filter(spec bson.D) filter {
 	f := filter{span: allValues, choices: map[string]bson.A{}, bounds: map[string][]span{}}
-	var tests []func(bson.D) bool
+	var tests []func(subject) bool
 	for _, e := range spec {
 		if strings.HasPrefix(e.Key, "$") {
 			tests = append(tests, f.addLogical(a, e.Key, e.Value))
@@ -102,7 +143,7 @@ func (a *arguments) filter(spec bson.D) filter {
 			tests = append(tests, f.addField(a, e.Key, e.Value))
 		}
 	}
-	f.matches = allOf(tests)
+	f.test = allOf(tests)
 	return f
 }
 
@@ -118,7 +159,7 @@ func not[T any](test func(T) bool) func(T) bool { return func(v T) bool { return
 
 // addLogical compiles an $and, $or or $nor entry and returns its test. A clause that every matching
 // document must satisfy also narrows f's id range and adds to what f knows about such documents.
-func (f *filter) addLogical(a *arguments, op string, operand any) func(bson.D) bool {
+func (f *filter) addLogical(a *arguments, op string, operand any) func(subject) bool {
 	clauses, _ := operand.(bson.A)
 	if op != "$and" && op != "$or" && op != "$nor" {
 		a.fail(badValue.errorf("unknown or unsupported top level operator: %s", op))
@@ -126,7 +167,7 @@ func (f *filter) addLogical(a *arguments, op string, operand any) func(bson.D) b
 	if len(clauses) == 0 || slices.ContainsFunc(clauses, not(is[bson.D])) {
 		a.fail(badValue.errorf("%s needs an array of filters", op))
 	}
-	var tests []func(bson.D) bool
+	var tests []func(subject) bool
 	var optional alternatives
 	for _, clause := range clauses {
 		spec, _ := clause.(bson.D)
@@ -143,7 +184,7 @@ func (f *filter) addLogical(a *arguments, op string, operand any) func(bson.D) b
 		} else if op == "$or" {
 			optional = append(optional, inner)
 		}
-		tests = append(tests, inner.matches)
+		tests = append(tests, inner.test)
 	}
 	if len(optional) > 0 {
 		f.alternatives = append(f.alternatives, optional)
@@ -159,7 +200,7 @@ func (f *filter) addLogical(a *arguments, op string, operand any) func(bson.D) b
 
 // addField compiles an entry such as {"a.b": {$gt: 1}} and returns its test. It may also narrow f's
 // id range and add to its equalities, choices, bounds and alternatives.
-func (f *filter) addField(a *arguments, path string, operand any) func(bson.D) bool {
+func (f *filter) addField(a *arguments, path string, operand any) func(subject) bool {
 	operators := operatorsOf(operand)
 	test := a.operators(operators)
 
@@ -197,7 +238,7 @@ func (f *filter) addField(a *arguments, path string, operand any) func(bson.D) b
 		}
 	}
 	parts := strings.Split(path, ".")
-	return func(doc bson.D) bool { return test(valuesAt(doc, parts)) }
+	return func(s subject) bool { return test(s.valuesAt(s.doc, parts)) }
 }
 
 // is reports whether a value has the type T.
@@ -287,18 +328,26 @@ func (a *arguments) list(op string, operand any) condition {
 	if !isArray || slices.ContainsFunc(list, isOperators) {
 		a.fail(badValue.errorf("%s needs an array of values", op))
 	}
-	// $in and $nin look up plain values in a set, so a long list costs no more than a short one.
+	// Plain values are looked up in a set, so a long list costs no more than a short one.
 	var tests []condition
 	plain := map[string]bool{}
-	if op != "$all" {
-		tests = append(tests, anyValue(func(v any) bool { return plain[sortKey(v)] }))
-	}
 	for _, item := range list {
-		if !is[bson.Regex](item) && op != "$all" {
-			plain[sortKey(item)] = true
-		} else {
+		if is[bson.Regex](item) {
 			tests = append(tests, a.operators(operatorsOf(item)))
+		} else {
+			plain[sortKey(item)] = true
 		}
+	}
+	if len(plain) > 0 {
+		tests = append(tests, func(values []any) bool {
+			found := map[string]bool{}
+			return anyValue(func(v any) bool {
+				if key := sortKey(v); plain[key] {
+					found[key] = true
+				}
+				return len(found) == len(plain) || (len(found) > 0 && op != "$all")
+			})(values)
+		})
 	}
 	switch {
 	case op == "$nin":

@@ -106,7 +106,7 @@ func FuzzFilterAndUpdate(f *testing.F) {
 			require.True(t, filter.start <= id && id < filter.end, "a matching document is in the range that is read")
 		}
 		_, _ = update.upsert(filter)
-		if updated, err := update.apply(doc, false); err == nil {
+		if updated, _, err := update.apply(doc, false); err == nil {
 			require.Equal(t, id, sortKey(idOf(updated)))
 		}
 		require.Equal(t, before, sortKey(doc), "the old document is unchanged")

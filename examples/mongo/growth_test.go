@@ -5,6 +5,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -46,7 +48,7 @@ func TestUpdateMayNotPadManyArrays(t *testing.T) {
 	u := args.update(document("$set", changes))
 	require.NoError(t, args.err)
 	const inserts = false
-	_, err := u.apply(doc, inserts)
+	_, _, err := u.apply(doc, inserts)
 	assert.ErrorContains(t, err, "adds more than 1500000 nulls")
 }
 
@@ -126,7 +128,7 @@ func TestQueryReadsPairsInProportionToItsResult(t *testing.T) {
 		fields         []any
 		docs, maxPairs int
 	}{
-		"last id":             {first(1, document("_id", -1)), 1, 1024},
+		"last id":             {first(1, document("_id", -1)), 1, 8},
 		"ids":                 {where("_id", in(0, 5000, -1)), 2, few},
 		"unique values":       {where("email", in("user8", "user9", "nobody")), 2, few},
 		"unique range":        {where("email", document("$gt", "user998")), 1, few},
@@ -154,7 +156,7 @@ func TestQueryReadsPairsInProportionToItsResult(t *testing.T) {
 		"highest of ties":     {first(10, document("half", -1)), 10, 2 * few},
 		"many values":         {where("score", document("$gte", countedSize-300)), 300, countedSize / 2},
 		"all values":          {where("score", document("$gte", 0)), countedSize, 2 * countedSize},
-		"first of all values": {first(1, bson.D{}, "score", document("$gte", 0)), 1, 1024 + oneTry},
+		"first of all values": {first(1, bson.D{}, "score", document("$gte", 0)), 1, oneTry},
 	} {
 		t.Run(name, func(t *testing.T) {
 			docs, pairs := c.find(t, query.fields...)
@@ -210,4 +212,74 @@ func TestUniqueEntriesInMemoryAreLimited(t *testing.T) {
 	require.NoError(t, r.err)
 	r.entries(unique, doc, maxTransactionKeys-1)
 	assert.ErrorIs(t, r.err, client.ErrTxnTooLarge)
+}
+
+// wide returns a document with n fields, named prefix0, prefix1 and so on.
+func wide(prefix string, n int, value any) (doc bson.D) {
+	for i := range n {
+		doc = append(doc, bson.E{Key: fmt.Sprint(prefix, i), Value: value})
+	}
+	return doc
+}
+
+// assertLinear checks that ten times the size allocates at most 20 times the bytes. That leaves
+// room for the steps in which slices and maps grow.
+func assertLinear(t *testing.T, prepare func(n int) (work func())) {
+	allocated := func(n int) uint64 {
+		work := prepare(n)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		work()
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	small, large := allocated(200), allocated(2000)
+	t.Logf("%d and %d bytes", small, large)
+	assert.Less(t, large, 20*small)
+}
+
+func TestUpdateOfManyFieldsCopiesTheDocumentOnce(t *testing.T) {
+	const one = int32(1)
+	for _, op := range updateOperators {
+		for _, prefix := range []string{"new", "f", "inner.f", "array."} {
+			t.Run(op+" "+prefix, func(t *testing.T) {
+				var old any = one
+				if op == "$push" || op == "$addToSet" {
+					old = bson.A{}
+				}
+				assertLinear(t, func(n int) func() {
+					doc := append(wide("f", n, old),
+						document("inner", wide("f", n, old), "array", slices.Repeat(bson.A{old}, n))...)
+					var args arguments
+					u := args.update(document(op, wide(prefix, n, one)))
+					require.NoError(t, args.err)
+					return func() {
+						const inserts = true
+						_, _, err := u.apply(doc, inserts)
+						assert.NoError(t, err)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestAllOfManyValuesReadsTheArrayOnce(t *testing.T) {
+	assertLinear(t, func(n int) func() {
+		var list bson.A
+		for i := range n {
+			list = append(list, fmt.Sprint("tag", i))
+		}
+		f := new(arguments).filter(document("tags", document("$all", list)))
+		return func() { assert.True(t, f.matches(document("tags", list))) }
+	})
+}
+
+func TestFilterOfManyFieldsIndexesEachWideDocumentOnce(t *testing.T) {
+	const n, value = 100, "v"
+	f := new(arguments).filter(slices.Concat(wide("f", n, value), wide("inner.f", n, value), wide("none", n, nil)))
+	doc := slices.Concat(wide("f", n, value), document("inner", wide("f", n, value), "f0", "a repeated name"))
+	s := subject{doc, fieldIndex{}}
+	assert.True(t, f.test(s))
+	assert.Len(t, s.fieldIndex, 2)
 }

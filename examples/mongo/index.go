@@ -196,7 +196,7 @@ func (c collection) duplicate(e entry) error {
 		c.namespace(), e.index.name, value)
 	err.details = document("keyPattern", e.index.key)
 	if len(sortKey(value)) <= maxIDBytes { // a reply may list many errors
-		err.details = withField(err.details, "keyValue", value)
+		err.details = append(err.details, document("keyValue", value)...)
 	}
 	return err
 }

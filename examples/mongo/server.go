@@ -275,7 +275,7 @@ func (a *arguments) fail(err error) { a.err = cmp.Or(a.err, err) }
 // take removes a field and returns its value, or missing{} if there is no such field.
 func (a *arguments) take(name string) any {
 	value := field(a.left, name)
-	a.left = withField(a.left, name, missing{})
+	a.left = withoutField(a.left, name)
 	return value
 }
 

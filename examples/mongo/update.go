@@ -4,6 +4,7 @@ package main
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -94,43 +95,25 @@ func (a *arguments) change(op, path string, operand any) change {
 
 // apply returns an updated copy of old. inserts is true for an upsert that found no document. In
 // that case, old has only the fields that the filter requires, and $setOnInsert applies.
-func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
+//
+// rewrites means that MongoDB writes the document and counts it as modified even if none of its
+// bytes change. It does so for a non-empty replacement that doesn't begin with _id, for $inc on
+// NaN, and for $unset of a null in an array.
+func (u update) apply(old bson.D, inserts bool) (doc bson.D, rewrites bool, err error) {
 	id := field(old, "_id")
-	doc := old
+	var e edit
 	if u.replacement != nil {
 		doc = withID(u.replacement, id)
+		e.rewrites = len(u.replacement) > 0 && u.replacement[0].Key != "_id"
+	} else {
+		skipped := func(c change) bool { return c.op == "$setOnInsert" && !inserts }
+		doc, err = e.document(old, slices.DeleteFunc(slices.Clone(u.changes), skipped), 0)
 	}
-	padded := 0
-	for _, c := range u.changes {
-		if c.op == "$setOnInsert" && !inserts {
-			continue
-		}
-		value, err := c.apply(doc, c.path, &padded)
-		if err != nil {
-			return nil, err
-		}
-		doc = value.(bson.D)
+	newID := field(doc, "_id")
+	if err == nil && !is[missing](id) && (is[missing](newID) || sortKey(newID) != sortKey(id)) {
+		err = immutableField.errorf("the update would change _id")
 	}
-	if newID := field(doc, "_id"); !is[missing](id) && (is[missing](newID) || sortKey(newID) != sortKey(id)) {
-		return nil, immutableField.errorf("the update would change _id")
-	}
-	return doc, nil
-}
-
-// rewrites reports whether MongoDB writes doc and counts it as modified even though u doesn't
-// change any of its bytes, which the caller has already checked. MongoDB does so for a non-empty
-// replacement that doesn't begin with _id, for $inc on NaN, and for $unset of a null in an array.
-func (u update) rewrites(doc bson.D) bool {
-	if len(u.replacement) > 0 {
-		return u.replacement[0].Key != "_id"
-	}
-	return slices.ContainsFunc(u.changes, func(c change) bool {
-		old := c.oldValue(doc)
-		number, _ := old.(float64)
-		incrementsNaN := c.op == "$inc" && math.IsNaN(number)
-		unsetsNull := c.op == "$unset" && old == nil // outside an array, $unset would have changed doc
-		return incrementsNaN || unsetsNull
-	})
+	return doc, e.rewrites, err
 }
 
 // withID returns a document with _id as its first field. The document keeps its own _id if it has
@@ -159,86 +142,99 @@ func (u update) upsert(f filter) (bson.D, error) {
 		return nil, notSingleValueField.errorf("the filter doesn't describe one document to insert: %v", args.err)
 	}
 	const inserts = true
-	doc, err := setEqualities.apply(bson.D{}, inserts)
+	doc, _, err := setEqualities.apply(bson.D{}, inserts)
 	if err == nil {
-		doc, err = u.apply(doc, inserts)
+		doc, _, err = u.apply(doc, inserts)
 	}
 	return withID(doc, missing{}), err
 }
 
-// apply returns a copy of value with the change made at path, which is the part of c.path that
-// leads from value to the target. It returns missing{} if value itself is to be removed. padded
-// counts the nulls that the whole update has added to arrays.
-func (c change) apply(value any, path []string, padded *int) (any, error) {
-	if len(path) == 0 {
-		return c.newValue(value)
-	}
-	if value == (missing{}) && c.op != "$unset" {
-		value = bson.D{} // create the intermediate documents
-	}
-	if doc, isDoc := value.(bson.D); isDoc {
-		inner, err := c.apply(field(doc, path[0]), path[1:], padded)
-		return withField(doc, path[0], inner), err
-	}
-
-	// The value isn't a document, so the path can only continue with an array index.
-	array, isArray := value.(bson.A)
-	index, isIndex := arrayIndex(path[0])
-	switch {
-	case c.op == "$unset" && (!isIndex || index >= len(array)):
-		return value, nil // nothing to remove
-	case !isArray || !isIndex:
-		return nil, pathNotViable.errorf("can't create field %s in path %s", path[0], strings.Join(c.path, "."))
-	case index > max(len(array), maxPadding):
-		return nil, badValue.errorf("can't extend an array to index %d", index)
-	}
-	*padded += max(index-len(array), 0)
-	if *padded > maxPadding {
-		return nil, objectTooLarge.errorf("the update adds more than %d nulls to arrays", maxPadding)
-	}
-	var old any = missing{}
-	if index < len(array) {
-		old = array[index]
-	}
-	inner, err := c.apply(old, path[1:], padded)
-	if inner == (missing{}) {
-		inner = nil // a removed element becomes null, so the others keep their indexes
-	}
-	padding := make(bson.A, max(index+1-len(array), 0)) // nulls that extend the array up to index
-	array = slices.Concat(array, padding)
-	array[index] = inner
-	return array, err
+// edit applies an update's changes to one document. Its methods take the changes whose first depth
+// path components lead to a value, and copy that value once for all of them.
+type edit struct {
+	padded   int  // the nulls added to arrays
+	rewrites bool // see update.apply
 }
 
-// withField returns a copy of doc with the named field set to value. A new field is added at the
-// end. A value of missing{} removes the field.
-func withField(doc bson.D, name string, value any) bson.D {
-	doc = append(bson.D{}, doc...)
-	i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name })
-	if i < 0 {
-		i = len(doc)
-		doc = append(doc, bson.E{Key: name})
+// value returns a changed copy of old, or missing{} if old is to be removed.
+func (e *edit) value(old any, changes []change, depth int) (any, error) {
+	if c := changes[0]; len(c.path) == depth { // changes don't overlap, so this is the only one
+		number, _ := old.(float64)
+		e.rewrites = e.rewrites || (c.op == "$inc" && math.IsNaN(number)) || (c.op == "$unset" && old == nil)
+		return c.newValue(old)
 	}
-	if value == (missing{}) {
-		return slices.Delete(doc, i, i+1)
+	if doc, isDoc := old.(bson.D); isDoc || (old == missing{} && slices.ContainsFunc(changes, creates)) {
+		return e.document(doc, changes, depth)
 	}
-	doc[i].Value = value
-	return doc
-}
 
-// oldValue returns the value at c.path in doc, or missing{}.
-func (c change) oldValue(doc bson.D) any {
-	var value any = doc
-	for _, part := range c.path {
-		array, _ := value.(bson.A)
-		if index, isIndex := arrayIndex(part); isIndex && index < len(array) {
-			value = array[index]
-		} else {
-			inner, _ := value.(bson.D)
-			value = field(inner, part)
+	// The value isn't a document, so a path can only continue with an array index.
+	array, isArray := old.(bson.A)
+	array = slices.Clone(array)
+	for name, inner := range byComponent(changes, depth) {
+		index, isIndex := arrayIndex(name)
+		creating := slices.IndexFunc(inner, creates)
+		var element any = missing{}
+		switch {
+		case isIndex && index < len(array):
+			element = array[index]
+		case creating < 0:
+			continue // nothing to remove
+		case !isArray || !isIndex:
+			path := strings.Join(inner[creating].path, ".")
+			return nil, pathNotViable.errorf("can't create field %s in path %s", name, path)
+		case index > max(len(array), maxPadding):
+			return nil, badValue.errorf("can't extend an array to index %d", index)
+		default:
+			if e.padded += index - len(array); e.padded > maxPadding {
+				return nil, objectTooLarge.errorf("the update adds more than %d nulls to arrays", maxPadding)
+			}
+			array = append(array, make(bson.A, index+1-len(array))...)
+		}
+		element, err := e.value(element, inner, depth+1)
+		if err != nil {
+			return nil, err
+		}
+		if array[index] = element; element == (missing{}) {
+			array[index] = nil // a removed element becomes null, so the others keep their indexes
 		}
 	}
-	return value
+	if !isArray {
+		return old, nil
+	}
+	return array, nil
+}
+
+// document returns a changed copy of old. New fields are added at the end.
+func (e *edit) document(old bson.D, changes []change, depth int) (_ bson.D, err error) {
+	doc, fields := append(bson.D{}, old...), fieldIndex{}
+	for name, inner := range byComponent(changes, depth) {
+		i := fields.find(old, name)
+		if i < 0 {
+			i, doc = len(doc), append(doc, bson.E{Key: name, Value: missing{}})
+		}
+		if doc[i].Value, err = e.value(doc[i].Value, inner, depth+1); err != nil {
+			return nil, err
+		}
+	}
+	return slices.DeleteFunc(doc, func(e bson.E) bool { return e.Value == missing{} }), nil
+}
+
+// creates reports whether a change creates the documents and array elements that its path lacks.
+func creates(c change) bool { return c.op != "$unset" }
+
+// byComponent groups sorted changes by the path component at index depth.
+func byComponent(changes []change, depth int) iter.Seq2[string, []change] {
+	return func(yield func(string, []change) bool) {
+		for start, end := 0, 0; start < len(changes); start = end {
+			name := changes[start].path[depth]
+			for end < len(changes) && changes[end].path[depth] == name {
+				end++
+			}
+			if !yield(name, changes[start:end]) {
+				return
+			}
+		}
+	}
 }
 
 // newValue applies the operator to a field's old value. The argument and the result may be

@@ -141,14 +141,14 @@ func (r *request) update(c collection, docs []stored, f filter, u update, upsert
 	changedBytes := 0
 	for _, old := range docs {
 		const inserts = false
-		doc, err := u.apply(old.doc, inserts)
+		doc, rewrites, err := u.apply(old.doc, inserts)
 		if r.fail(err); r.err != nil {
 			return updated{}
 		}
 		result.last = doc
 		after, err := encode(doc)
 		r.fail(err)
-		if before, _ := encode(old.doc); !bytes.Equal(before, after) || u.rewrites(old.doc) {
+		if before, _ := encode(old.doc); !bytes.Equal(before, after) || rewrites {
 			revisions, values = append(revisions, revision{old.doc, doc}), append(values, after)
 			changedBytes += len(after)
 		}
@@ -196,7 +196,7 @@ func updateCommand(r *request) bson.D {
 	})
 	reply := document("n", matched, "nModified", modified)
 	if len(upserted) > 0 {
-		reply = withField(reply, "upserted", upserted)
+		reply = append(reply, document("upserted", upserted)...)
 	}
 	return append(reply, failures...)
 }
@@ -259,7 +259,7 @@ func findAndModify(r *request) bson.D {
 	result := r.update(c, docs, f, u, upsert)
 	outcome := document("n", result.matched, "updatedExisting", len(docs) > 0)
 	if result.inserted && r.err == nil {
-		outcome = withField(outcome, "upserted", idOf(result.last))
+		outcome = append(outcome, document("upserted", idOf(result.last))...)
 	}
 	if returnNew && result.last != nil {
 		value = project(result.last)
