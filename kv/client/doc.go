@@ -46,6 +46,13 @@
 // the old value. So a program that reads a key, locks it and reads it again is correct, but under
 // contention it needs about twice as many attempts as one that locks first. See [Txn.LockKeys].
 //
+// # What a scan costs
+//
+// All starts with a page of 8 pairs, and its pages grow to about 2 MiB, so stopping early is cheap.
+// A transaction's scan begins after the deleted keys that an earlier one has passed before its
+// first pair. It still fetches the keys that the transaction has deleted between its pairs, and the
+// store steps over the keys that earlier transactions have deleted, until garbage collection.
+//
 // # Where to start
 //
 // The examples for [New], [Raw] and [Client.Run] show how to connect, use raw pairs and run a

@@ -17,11 +17,11 @@ import (
 	"tinykv/kv/region"
 )
 
-// Each full page multiplies the page limit by pageGrowth, up to maxPagePairs or about pageBytes.
+// Each full page quadruples the page limit up to usualPagePairs, where round trips dominate the
+// cost, and then doubles it up to maxPagePairs. Large pairs reduce it to about pageBytes.
 const (
 	firstPagePairs = 8    // for a caller that may stop at any time
-	maxFirstPairs  = 1024 // for a caller that needs many pairs, whose size is still unknown
-	pageGrowth     = 4
+	usualPagePairs = 1024 // also the largest first page, because the pairs' size is still unknown
 	maxPagePairs   = 64 * 1024
 	pageBytes      = 2 << 20
 )
@@ -66,7 +66,7 @@ type page struct {
 func newScanner(c *Client, r pageReader, opts ScanOptions, needed int) *scanner {
 	s := &scanner{c: c, reader: r, rest: opts, window: 1, limit: firstPagePairs, wanted: opts.FirstPage}
 	if needed > 0 {
-		s.limit = min(needed, maxFirstPairs)
+		s.limit = min(needed, usualPagePairs)
 		s.wanted = needed
 	}
 	return s
@@ -114,7 +114,7 @@ func (s *scanner) next(ctx context.Context) ([]Pair, error) {
 // the store also counts locked keys that turn out to have no value.
 func (s *scanner) resizePages(last page) {
 	if last.more {
-		s.limit = min(max(s.limit, pageGrowth*last.limit), maxPagePairs)
+		s.limit = max(s.limit, min(4*last.limit, usualPagePairs), min(2*last.limit, maxPagePairs))
 	}
 	size := 0
 	for _, p := range last.pairs {

@@ -31,8 +31,8 @@ func TestPagesOfAScanGrowWhileTheyAreSmall(t *testing.T) {
 	// The map gives, for each value size, the number of pairs in each of the first pages. The
 	// number grows until it reaches maxPagePairs or a page has pageBytes (2 MiB).
 	for valueBytes, want := range map[int][]int{
-		1:        {8, 32, 128, 512, 2048, 8192, 32768, 65536, 65536},
-		2000:     {8, 32, 128, 512, 1049, 1049},
+		1:        {8, 32, 128, 512, 1024, 2048, 4096, 8192, 16384, 32768, 65536, 65536},
+		2000:     {8, 32, 128, 512, 1024, 1049, 1049},
 		30 << 10: {8, 32, 69, 69},
 		4 << 20:  {8, 1, 1},
 	} {
