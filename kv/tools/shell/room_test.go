@@ -86,7 +86,9 @@ func (w *shortWriter) Write(p []byte) (int, error) {
 // runLimited runs a line whose output is too long, and returns what it shows.
 func runLimited(t *testing.T, s *Shell, line string) string {
 	var out shortWriter
-	s.opts.Out, s.opts.OutputLimit, s.opts.Files = &out, shownBytes, false
+	s.opts.Out = &out
+	s.opts.OutputLimit = shownBytes
+	s.opts.Files = false
 	require.ErrorIs(t, s.RunLine(t.Context(), line), io.ErrShortWrite, line)
 	return string(out.text)
 }
