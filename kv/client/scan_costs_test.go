@@ -64,7 +64,8 @@ func eachScan(t *testing.T, test func(t *testing.T, cluster *txnCluster, first f
 						if reverse {
 							opts = client.ScanOptions{Start: opts.End, End: opts.Start, Reverse: true}
 						}
-						if opts.FirstPage = n; name == "All" {
+						if name == "All" {
+							opts.FirstPage = n
 							return take(t, txn.All(t.Context(), opts), n)
 						}
 						pairs, err := txn.Scan(t.Context(), opts, n)
