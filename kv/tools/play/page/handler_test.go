@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/gorilla/websocket"
@@ -27,6 +28,7 @@ type testCluster struct {
 	mu      sync.Mutex
 	stores  []play.Store
 	regions []scheduler.RegionInfo
+	values  largeValues
 }
 
 func (c *testCluster) List(context.Context) []play.Store {
@@ -49,9 +51,10 @@ func (c *testCluster) ScanRegions(context.Context, region.Range, int) ([]schedul
 	return c.regions, nil
 }
 
-// serve serves the cluster's page and returns its WebSocket URL. Its shell has no cluster.
+// serve serves the cluster's page and returns its WebSocket URL. Its shell has only c.values.
 func (c *testCluster) serve(t *testing.T) string {
-	handler := New(Config{Cluster: c, Scheduler: c, Health: c.Health, Shell: shell.Options{Files: true}})
+	opts := shell.Options{KV: func(string) shell.KV { return &c.values }, Files: true}
+	handler := New(Config{Cluster: c, Scheduler: c, Health: c.Health, Shell: opts})
 	server := httptest.NewServer(listener.NewHTTPServer(handler, nil).Handler)
 	t.Cleanup(server.Close)
 	return "ws" + strings.TrimPrefix(server.URL, "http")
@@ -65,10 +68,12 @@ func dial(t *testing.T, url string) *websocket.Conn {
 	return conn
 }
 
-// replyTo returns the reply to a line in a new session.
-func replyTo(t *testing.T, line string) (r reply) {
+// replyTo returns the reply to a line in a new session on a new cluster.
+func replyTo(t *testing.T, line string) reply { return (&testCluster{}).replyTo(t, line) }
+
+func (c *testCluster) replyTo(t *testing.T, line string) (r reply) {
 	t.Helper()
-	conn := dial(t, (&testCluster{}).serve(t)+"/session")
+	conn := dial(t, c.serve(t)+"/session")
 	require.NoError(t, conn.ReadJSON(&r))
 	require.NoError(t, conn.WriteJSON(request{Line: line}))
 	require.NoError(t, conn.ReadJSON(&r))
@@ -86,6 +91,28 @@ func TestSessionHasNoAccessToFiles(t *testing.T) {
 
 func TestLineAboveTheLimitIsNamed(t *testing.T) {
 	assert.Contains(t, replyTo(t, strings.Repeat("k", shell.MaxLineBytes)).Notice, "longer than 64 MiB")
+}
+
+// largeValues has a value of 1 MiB for every key. It implements only BatchGet.
+type largeValues struct {
+	shell.KV
+	fetched atomic.Int64
+}
+
+func (v *largeValues) BatchGet(_ context.Context, keys [][]byte) (values [][]byte, _ error) {
+	v.fetched.Add(int64(len(keys)))
+	for range keys {
+		values = append(values, make([]byte, 1<<20))
+	}
+	return values, nil
+}
+
+func TestSessionFetchesOnlyTheValuesThatItShows(t *testing.T) {
+	var c testCluster
+	r := c.replyTo(t, "batch-get a b c d e f")
+	assert.Equal(t, maxOutputBytes, len(r.Output))
+	assert.Contains(t, r.Notice, "shows only the first 256 KiB")
+	assert.EqualValues(t, 1, c.values.fetched.Load())
 }
 
 func TestOutputIsCutBetweenCharacters(t *testing.T) {
