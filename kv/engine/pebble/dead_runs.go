@@ -32,7 +32,7 @@ type deadRuns struct {
 }
 
 // countRun counts the steps of an iterator that has passed over runs of dead entries. key is an
-// encoded key within or beside the run, or empty if the iterator has found nothing.
+// encoded key within or beside the run.
 func (e *Engine) countRun(iter *pebble.Iterator, cf engine.CF, key []byte) {
 	steps, moves := wastedSteps(iter)
 	if steps/max(moves, 1) < harmlessSteps+min(e.dead.written.Load(), longRun) {
@@ -66,12 +66,9 @@ func (e *Engine) compactRun(cf engine.CF, key []byte) error {
 }
 
 // runAround returns the nearest live keys before and after key, or the bounds of cf if there are
-// none or key is empty.
+// none.
 func (e *Engine) runAround(cf engine.CF, key []byte) (lower, upper []byte, _ error) {
 	lower, upper, _ = encodeRange(cf, nil, nil)
-	if len(key) == 0 {
-		return lower, upper, nil
-	}
 	iter, err := e.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return nil, nil, err

@@ -83,6 +83,7 @@ func TestReadsStopSteppingOverALongRunOfDeletedKeys(t *testing.T) {
 		{"first", func(s queueStore) { s.each(0, n, dequeue) }, engine.Iterator.First},
 		{"last", func(s queueStore) { s.each(n, 2*n, dequeue) }, engine.Iterator.Last},
 		{"seek", func(s queueStore) { s.each(0, n, dequeue) }, seek},
+		{"empty", func(s queueStore) { s.each(0, 2*n, dequeue) }, engine.Iterator.First},
 		{"flushed", func(s queueStore) {
 			s.compactAll()
 			s.each(0, n, dequeue)
@@ -107,20 +108,6 @@ func TestReadsStopSteppingOverALongRunOfDeletedKeys(t *testing.T) {
 			assert.Less(t, steps, int64(2*flushSteps))
 		})
 	}
-}
-
-// A read that finds nothing doesn't show where the run is, so the engine compacts the column
-// family, once that is cheaper than reading on.
-func TestReadsStopSteppingOverAnEmptiedQueue(t *testing.T) {
-	const n = 20_000
-	s := queueStore{newHotStore(t)}
-	s.each(0, n, enqueue)
-	s.each(0, n, dequeue)
-	var steps int64
-	for range 500 {
-		steps += s.read(engine.Iterator.First)
-	}
-	assert.Less(t, steps, int64(2*flushSteps))
 }
 
 // Each flushed table also spans the other data, so a compaction rewrites all of it.

@@ -19,7 +19,7 @@ type iterator struct {
 	moved   bool             // false means unpositioned
 	onPair  bool
 	loaded  int    // the size of the last value read
-	scratch []byte // the seek key, or the key that First or Last found, with its prefix
+	scratch []byte // with its prefix: the seek key, the key that First or Last found, or the lower bound
 	err     error
 }
 

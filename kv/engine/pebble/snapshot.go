@@ -153,7 +153,7 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 		if err != nil {
 			return nil, fmt.Errorf("iterate over %v: %w", cf, s.e.readError(err))
 		}
-		it.iter = iter
+		it.iter, it.scratch = iter, lower
 	}
 	s.itersMu.Lock()
 	s.iterators[it] = struct{}{}

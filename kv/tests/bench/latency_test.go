@@ -1,5 +1,5 @@
-// Latency under a fixed load. Unlike in the other benchmarks, requests arrive on their own schedule,
-// so a stall delays every request that is due during it (doc/optimizations/latency.md).
+// Latency under a fixed load. Unlike in the other benchmarks, requests arrive on their own
+// schedule, so a stall delays every request that is due during it (doc/optimizations/latency.md).
 
 package bench
 
@@ -22,8 +22,8 @@ const (
 	killAfter    = 2 * time.Second
 	// arrivalClients is more than a healthy cluster keeps busy, so they queue only during a stall.
 	arrivalClients = 500
-	// attemptTimeout is the election timeout of both systems. Without it, a request that was sent to
-	// the old leader would wait for many seconds.
+	// attemptTimeout is the election timeout of both systems. Without it, a request that was sent
+	// to the old leader would wait for many seconds.
 	attemptTimeout = time.Second
 )
 
@@ -33,7 +33,7 @@ type latencySystem struct {
 	killLeader func() error
 }
 
-// etcdForLatency returns etcd with clients that call the leader or, if it may be killed, all members.
+// etcdForLatency returns etcd. Its clients call the leader or, if that is killed, all members.
 func etcdForLatency(b *testing.B, killed bool) latencySystem {
 	etcd := startEtcd(b)
 	leader := slices.Index(etcd.addrs, etcd.etcd[0].Endpoints()[0])
@@ -141,7 +141,8 @@ func BenchmarkLatency(b *testing.B) {
 		}
 	}
 
-	fmt.Println("| operation | fault | system | offered/s | p50 ms | p99 ms | p99.9 ms |\n|---|---|---|--:|--:|--:|--:|")
+	fmt.Println("| operation | fault | system | offered/s | p50 ms | p99 ms | p99.9 ms |")
+	fmt.Println("|---|---|---|--:|--:|--:|--:|")
 	for _, r := range t.rows {
 		fmt.Printf("| %s | %s | %.0f | %.1f | %.1f | %.1f |\n", r.operation, r.system,
 			r.medianOf(func(p pace) float64 { return p.rate }),

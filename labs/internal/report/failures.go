@@ -25,9 +25,9 @@ const (
 	// TrailerLines is the number of lines that may follow the summary of a failing run: two next
 	// steps, one of which may wrap, plus PromptLines.
 	TrailerLines = 3 + PromptLines
-	// otherLines is the number of lines a stage prints besides the failure message and the groups of
-	// failed tests: the heading, the counts of passed and unimplemented tests, the
-	// failure's row, two commands that reproduce it, and the name of its output file.
+	// otherLines is the number of lines a stage prints besides the failure message and the groups:
+	// the heading, the counts of passed and unimplemented tests, the failure's row, two commands
+	// that reproduce it, and the name of its output file.
 	otherLines = 7
 )
 

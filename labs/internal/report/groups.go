@@ -10,13 +10,15 @@ import (
 	"slices"
 	"strings"
 
-	"tinykv/internal/explain"
 	"tinykv/internal/screen"
 	"tinykv/labs/internal/grade"
 )
 
 // maxGroupLines leaves room on a screen of 24 rows for the failure that is shown in full.
 const maxGroupLines = 8
+
+// noRuleHeadline begins each failed check that cites no rule, so it doesn't tell them apart.
+const noRuleHeadline = "The code does not do what the contracts say."
 
 // group is the failures with one symptom.
 type group struct {
@@ -46,8 +48,7 @@ func symptomOf(t grade.TestResult) (key, symptom string) {
 	if m := crashedAt.FindStringSubmatch(t.Message); m != nil && t.Outcome == grade.Crashed {
 		return m[0], m[1] + ": " + headline
 	}
-	// The headline of a failure without a rule is always the same.
-	if m := mismatch.FindStringSubmatch(t.Message); m != nil && headline == explain.NoRule.Headline() {
+	if m := mismatch.FindStringSubmatch(t.Message); m != nil && headline == noRuleHeadline {
 		return details.ReplaceAllString(m[2], ""), "expected " + m[1] + ", got " + m[2]
 	}
 	if t.Outcome == grade.TimedOut {
