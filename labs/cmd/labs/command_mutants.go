@@ -22,6 +22,7 @@ import (
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/jsonfile"
 	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() {
@@ -41,32 +42,17 @@ A rejected variant means that a test demands more than the contract does.`))
 
 // corpusCommand returns the labs mutants or labs variants command.
 func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Command {
-	var only, tests, jsonFile string
-	var jobs, runs int
-	var allTests bool
+	run := corpusRun{kind: kind}
+	var jsonFile string
 	command := &cobra.Command{
 		Use: name + " [STAGE...]", Short: short, Long: long,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			here, stages, err := treeAndStages(args)
-			if err != nil {
-				return err
-			}
+		RunE: forStages(func(cmd *cobra.Command, here *workspace.Tree, stages []course.Stage) error {
 			if here.Student {
 				return fmt.Errorf(
 					"a workspace has no %s, because they contain solutions: run this in a clone of TinyKV",
 					name)
 			}
-			run := corpusRun{
-				cmd:      cmd,
-				root:     here.Root,
-				kind:     kind,
-				only:     only,
-				tests:    tests,
-				jobs:     jobs,
-				runs:     runs,
-				allTests: allTests,
-				killers:  readKillers(here.Root),
-			}
+			run.cmd, run.root, run.killers = cmd, here.Root, readKillers(here.Root)
 			results, err := run.all(stages)
 			if err != nil {
 				return err
@@ -84,15 +70,15 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 				return errSilent
 			}
 			return nil
-		},
+		}),
 	}
-	command.Flags().StringVar(&only, "name", "", "run only the entry with this `name`")
-	command.Flags().StringVar(&tests, "run", "",
+	command.Flags().StringVar(&run.only, "name", "", "run only the entry with this `name`")
+	command.Flags().StringVar(&run.tests, "run", "",
 		"run only the tests whose names begin with one of these `prefixes`, such as TestGenerated")
-	command.Flags().BoolVar(&allTests, "all", false,
+	command.Flags().BoolVar(&run.allTests, "all", false,
 		"run all tests against each entry, and list tests that never fail")
-	command.Flags().IntVar(&runs, "runs", 1, "run each unseeded test this often: its points must not vary")
-	command.Flags().IntVar(&jobs, "jobs", 2, "number of programs to build and test at a time")
+	command.Flags().IntVar(&run.runs, "runs", 1, "run each unseeded test this often: its points must not vary")
+	command.Flags().IntVar(&run.jobs, "jobs", 2, "number of programs to build and test at a time")
 	command.Flags().StringVar(&jsonFile, "json", "", "write the results to this `file`")
 	return command
 }

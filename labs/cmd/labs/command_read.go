@@ -37,23 +37,18 @@ translated, and in English otherwise. On a terminal, the text opens in $PAGER or
 		Example: "  bin/labs read 1a\n  bin/labs read 1a --answers\n  bin/labs read 2ba.code\n  bin/labs read put",
 		Args:    cobra.ExactArgs(1),
 		RunE: inTree(func(cmd *cobra.Command, args []string, here *workspace.Tree) error {
-			if chapter, ok := course.ChapterByID(args[0]); ok {
-				text, err := renderChapter(cmd.OutOrStdout(), here, chapter)
-				if err != nil {
-					return err
-				}
-				return page(cmd, text)
-			}
 			id, wantsCode := strings.CutSuffix(args[0], ".code")
-			stage, ok := course.ByID(id)
-			if !ok {
-				return fmt.Errorf("there is no stage %s: make status lists all stages", id)
-			}
+			stage, isStage := course.ByID(id)
 			var text string
 			var err error
-			if wantsCode {
+			switch chapter, isChapter := course.ChapterByID(args[0]); {
+			case isChapter:
+				text, err = renderChapter(cmd.OutOrStdout(), here, chapter)
+			case !isStage:
+				err = fmt.Errorf("there is no stage %s: make status lists all stages", id)
+			case wantsCode:
 				text, err = renderGivenCode(cmd.OutOrStdout(), here, stage)
-			} else {
+			default:
 				text, err = renderHandout(cmd.OutOrStdout(), here, stage, answers)
 			}
 			if err != nil {
@@ -68,38 +63,31 @@ translated, and in English otherwise. On a terminal, the text opens in $PAGER or
 
 // renderHandout returns a stage's handout, formatted for w.
 func renderHandout(w io.Writer, here *workspace.Tree, stage course.Stage, answers bool) (string, error) {
-	h, err := readHandout(here, stage.Handout)
-	if err != nil {
-		return "", err
-	}
-	text, err := tellScenes(os.DirFS(here.Root), h)
+	h, err := readWithScenes(here, stage.Handout)
 	if err != nil {
 		return "", err
 	}
 	if !answers {
-		if text, err = hint.Fold(stage.ID, text); err != nil {
+		if h.text, err = hint.Fold(stage.ID, h.text); err != nil {
 			return "", fmt.Errorf("%s: %w", h.file, err)
 		}
 	}
-	return renderMarkdown(w, handoutDir, forTerminal(h, stage.ID, text)), nil
+	return renderMarkdown(w, handoutDir, forTerminal(h, stage.ID)), nil
 }
 
 // renderChapter returns a chapter, formatted for w.
 func renderChapter(w io.Writer, here *workspace.Tree, chapter course.Chapter) (string, error) {
-	h, err := readHandout(here, chapter.Page)
+	h, err := readWithScenes(here, chapter.Page)
 	if err != nil {
 		return "", err
 	}
-	text, err := tellScenes(os.DirFS(here.Root), h)
-	if err != nil {
-		return "", err
-	}
-	return renderMarkdown(w, path.Dir(chapter.Page), forTerminal(h, chapter.ID, text)), nil
+	return renderMarkdown(w, path.Dir(chapter.Page), forTerminal(h, chapter.ID)), nil
 }
 
 // forTerminal extends h's text with directions for readers who can't follow links, and with a
 // warning if the translation is outdated. id is the name make read uses for h.
-func forTerminal(h handout, id, text string) string {
+func forTerminal(h handout, id string) string {
+	text := h.text
 	if h.outdated {
 		text = fmt.Sprintf(h.words.Outdated, id) + "\n\n" + text
 	}
@@ -135,10 +123,11 @@ func renderGivenCode(w io.Writer, here *workspace.Tree, stage course.Stage) (str
 // scenes/STAGE-NAME.svg.
 var scenePicture = regexp.MustCompile(`!\[.*\]\(([\w./]*scenes/(\w+)-.*\.svg)\)`)
 
-// tellScenes replaces each scene picture, which a terminal can't show, with sentences describing
-// the scene's steps. They are in the same language as h.
-func tellScenes(tree fs.FS, h handout) (string, error) {
-	text := h.text
+// readWithScenes is like readHandout, but replaces each scene picture, which a terminal can't show,
+// with sentences describing the scene's steps. They are in the same language as the page.
+func readWithScenes(here *workspace.Tree, english string) (handout, error) {
+	h, err := readHandout(here, english)
+	tree := os.DirFS(here.Root)
 	for _, m := range scenePicture.FindAllStringSubmatch(h.text, -1) {
 		link, stage := m[0], m[2]
 		picture := path.Join(path.Dir(h.file), m[1])
@@ -149,13 +138,13 @@ func tellScenes(tree fs.FS, h handout) (string, error) {
 		}
 		captions, err := scene.ReadTranslation(tree, picture, h.language)
 		if err != nil {
-			return "", err
+			return h, err
 		}
 		figure = figure.Translate(captions)
 		story := fmt.Sprintf(h.words.Scene, figure.Title, stage) + "\n\n" + strings.Join(figure.Story(), "\n\n")
-		text = strings.Replace(text, link, story, 1)
+		h.text = strings.Replace(h.text, link, story, 1)
 	}
-	return text, nil
+	return h, err
 }
 
 // lessOptions apply if the reader hasn't set any: exit if the text fits or on ctrl-C, don't clear

@@ -64,7 +64,11 @@ func runScenes(cmd *cobra.Command, here *workspace.Tree, word string) error {
 	if len(scripts) == 0 {
 		return fmt.Errorf("stage %s has no scenes: choose a stage of project 2, 3, 4 or 6", stage)
 	}
-	program, err := buildProgram(cmd.Context(), cmd.ErrOrStderr(), stage, "./labs/scene/play", "scenes")
+	changes, err := overlayFor(cmd.Context(), cmd.ErrOrStderr(), here, stage)
+	if err != nil {
+		return err
+	}
+	program, err := buildWith(cmd.Context(), cmd.ErrOrStderr(), here.Root, changes, "./labs/scene/play", "scenes")
 	if err != nil {
 		return err
 	}

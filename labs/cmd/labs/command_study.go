@@ -245,37 +245,15 @@ func referenceLadder(ctx context.Context, stderr io.Writer, here *workspace.Tree
 	return file, overlay.Files{name: figures}.WriteTo(here.Root)
 }
 
-// buildProgram builds a package as bin/NAME and returns the path. Stages the student has not
-// completed come from the reference. If stage is not "", the program uses the student's code for
-// that stage, complete or not: see workspace.Tree.Supplied.
-func buildProgram(ctx context.Context, stderr io.Writer, stage, pkg, name string) (string, error) {
-	here, err := workspace.Find(".")
-	if err != nil {
-		return "", err
-	}
-	changes, err := overlayFor(ctx, stderr, here, stage)
-	if err != nil {
-		return "", err
-	}
-	return buildWith(ctx, stderr, here.Root, changes, pkg, name)
-}
-
 // buildWith builds a package from the tree at root as bin/NAME, with changes as an overlay.
 func buildWith(
 	ctx context.Context, stderr io.Writer, root string, changes overlay.Files, pkg, name string,
 ) (string, error) {
-	mounted, err := overlay.Mount(root, changes)
-	if err != nil {
-		return "", err
-	}
-	defer mounted.Close()
 	program := filepath.Join(root, "bin", name)
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath",
-		"-buildvcs=false", mounted.Flag(), "-o", program, pkg)
-	build.Dir = root
-	build.Stderr = stderr
-	if err := build.Run(); err != nil {
-		return "", fmt.Errorf("build %s: %w", pkg, err)
+	messages, err := overlay.Go(ctx, root, changes, "build", "-o", program, pkg)
+	if messages != "" {
+		fmt.Fprintln(stderr, messages)
+		return "", fmt.Errorf("%s does not compile", pkg)
 	}
-	return program, nil
+	return program, err
 }

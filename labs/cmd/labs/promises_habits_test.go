@@ -8,7 +8,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"io"
 	"io/fs"
 	"os"
@@ -25,6 +24,7 @@ import (
 	"golang.org/x/mod/modfile"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/mutant"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
@@ -324,22 +324,13 @@ func (c *generatedCase) find(f course.Function) place {
 		syntax := c.parse(text)
 		offset := func(p token.Pos) int { return int(p - syntax.FileStart) }
 		for _, decl := range syntax.Decls {
-			if d, ok := decl.(*ast.FuncDecl); ok && nameInTable(d) == f.Name {
+			if d, ok := decl.(*ast.FuncDecl); ok && gofile.FunctionName(d) == f.Name {
 				return place{file, text, offset(d.Pos()), offset(d.Body.Lbrace) + 1, offset(d.End())}
 			}
 		}
 	}
 	require.FailNow(c.t, "a function has disappeared", "%s", f)
 	return place{}
-}
-
-// nameInTable returns a function's name in the form that course.Function uses.
-func nameInTable(d *ast.FuncDecl) string {
-	if d.Recv == nil {
-		return d.Name.Name
-	}
-	receiver, _, _ := strings.Cut(types.ExprString(d.Recv.List[0].Type), "[")
-	return strings.TrimPrefix(receiver, "*") + "." + d.Name.Name
 }
 
 func (c *generatedCase) parse(text string) *ast.File {

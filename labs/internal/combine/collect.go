@@ -8,7 +8,6 @@ import (
 	"go/build"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"golang.org/x/mod/modfile"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
 )
@@ -51,7 +51,7 @@ func Collect(root string, reference overlay.Files, table []course.Stage) (*Code,
 		declared: map[string]map[fullName]*symbol{},
 	}
 	for _, name := range reference.Paths() {
-		if path.Ext(name) == ".go" && !isTest(name) && reference.Has(name) {
+		if gofile.IsSource(name) && reference.Has(name) {
 			c.provided[path.Dir(name)] = append(c.provided[path.Dir(name)], name)
 		}
 	}
@@ -149,15 +149,7 @@ func (c *Code) ownPackage(s *symbol) (dir string, isOwn bool) {
 }
 
 // StageDirs returns the directories of the packages with exercises, sorted.
-func (c *Code) StageDirs() []string {
-	dirs := map[string]bool{}
-	for _, s := range c.table {
-		for _, file := range s.Files() {
-			dirs[path.Dir(file)] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(dirs))
-}
+func (c *Code) StageDirs() []string { return slices.Sorted(slices.Values(starter.Dirs(c.table...))) }
 
 // IsEdited reports whether any of a stage's files differs from the reference's.
 func (c *Code) IsEdited(s course.Stage) bool {

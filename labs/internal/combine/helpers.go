@@ -65,11 +65,7 @@ func (c *Code) helperUses(stage course.Stage) (uses []starter.HelperUse, err err
 	}
 	inputs := sha256.New()
 	fmt.Fprintln(inputs, stage.Functions, stage.Slow)
-	dirs := []string{starterDir}
-	for _, file := range stage.Files() {
-		dirs = append(dirs, path.Dir(file))
-	}
-	for _, dir := range slices.Compact(dirs) {
+	for _, dir := range slices.Concat(starterDirs, starter.Dirs(stage)) {
 		for _, name := range c.provided[dir] {
 			fmt.Fprintln(inputs, name, len(c.reference[name]))
 			inputs.Write(c.reference[name])
@@ -85,5 +81,5 @@ func (c *Code) helperUses(stage course.Stage) (uses []starter.HelperUse, err err
 	return uses, err
 }
 
-// starterDir holds the code that decides what a helper is.
-const starterDir = "labs/internal/starter"
+// starterDirs hold the code that decides what a helper is.
+var starterDirs = []string{"labs/internal/starter", "labs/internal/gofile"}

@@ -3,13 +3,14 @@
 package combine
 
 import (
+	"fmt"
 	"go/ast"
 	"go/token"
 	"go/types"
 	"slices"
-	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -62,17 +63,7 @@ func (s *symbol) signature() string {
 	case nil, *ast.StructType:
 		return ""
 	case *ast.FuncType:
-		return typesOf(typ.Params) + " -> " + typesOf(typ.Results)
+		return fmt.Sprintf("%q -> %q", gofile.Types(typ.Params), gofile.Types(typ.Results))
 	}
 	return types.ExprString(s.typ)
-}
-
-func typesOf(parameters *ast.FieldList) (list string) {
-	if parameters == nil {
-		return ""
-	}
-	for _, p := range parameters.List {
-		list += strings.Repeat(types.ExprString(p.Type)+",", max(len(p.Names), 1))
-	}
-	return list
 }

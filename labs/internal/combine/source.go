@@ -10,9 +10,9 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/starter"
 )
 
@@ -171,11 +171,7 @@ func (s *source) addBroken(at span) {
 
 func (s *source) addSymbols(d ast.Decl) {
 	if f, ok := d.(*ast.FuncDecl); ok {
-		owner := ""
-		if f.Recv.NumFields() > 0 {
-			owner = baseType(f.Recv.List[0].Type).Name
-		}
-		s.add(symbol{kind: function, decl: d, node: d, typ: f.Type}, owner, f.Name)
+		s.add(symbol{kind: function, decl: d, node: d, typ: f.Type}, gofile.Receiver(f), f.Name)
 		return
 	}
 	group := d.(*ast.GenDecl)
@@ -220,11 +216,7 @@ func (s *source) addFields(d ast.Decl, spec *ast.TypeSpec) {
 		return
 	}
 	for _, f := range structure.Fields.List {
-		names := f.Names
-		if names == nil {
-			names = []*ast.Ident{baseType(f.Type)}
-		}
-		s.add(symbol{kind: field, decl: d, node: f, typ: f.Type}, spec.Name.Name, names...)
+		s.add(symbol{kind: field, decl: d, node: f, typ: f.Type}, spec.Name.Name, gofile.FieldNames(f)...)
 	}
 }
 
@@ -258,19 +250,6 @@ func (s *source) spanOf(n ast.Node) span {
 	}
 	at.to += len(trailer.Find(s.text[at.to:]))
 	return at
-}
-
-// baseType returns the T in a type such as T, *T, p.T or T[K].
-func baseType(typ ast.Expr) *ast.Ident {
-	for n := range ast.Preorder(typ) {
-		switch n := n.(type) {
-		case *ast.SelectorExpr:
-			return n.Sel
-		case *ast.Ident:
-			return n
-		}
-	}
-	return &ast.Ident{Name: "_", NamePos: typ.Pos()}
 }
 
 func (s *symbol) isStruct() bool {
@@ -327,10 +306,7 @@ func (s *symbol) meaning() string {
 }
 
 // importPath returns the path of an imported package.
-func (s *symbol) importPath() string {
-	unquoted, _ := strconv.Unquote(s.node.(*ast.ImportSpec).Path.Value) // the parser has checked the string
-	return unquoted
-}
+func (s *symbol) importPath() string { return gofile.ImportPath(s.node.(*ast.ImportSpec)) }
 
 // freeNames returns the names in source.free that occur in the symbol's declaration.
 func (s *symbol) freeNames() (names []string) {

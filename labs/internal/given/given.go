@@ -17,6 +17,7 @@ import (
 	"golang.org/x/mod/modfile"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
 )
@@ -59,10 +60,8 @@ func Load(reference overlay.Files, table []course.Stage) (*Code, error) {
 		hasExercises: map[string]bool{}, fset: token.NewFileSet(),
 		checked: map[string]*checked{}, declaredAt: map[token.Pos]Name{}, given: map[string]map[Name]bool{},
 	}
-	for _, s := range table {
-		for _, dir := range dirsOf(s) {
-			c.hasExercises[dir] = true
-		}
+	for _, dir := range starter.Dirs(table...) {
+		c.hasExercises[dir] = true
 	}
 	return c, nil
 }
@@ -133,7 +132,7 @@ func (c *Code) nextPage() (Page, error) {
 	for name := range needed {
 		others[name.Dir] = true
 	}
-	own := dirsOf(s)
+	own := starter.Dirs(s)
 	maps.DeleteFunc(others, func(dir string, _ bool) bool { return slices.Contains(own, dir) })
 
 	var groups []Group
@@ -192,16 +191,6 @@ func (c *Code) addEmbedded(needed firstUses) {
 	}
 }
 
-// dirsOf returns the directories where the student writes code, in the order of the stage's tasks.
-func dirsOf(s course.Stage) (dirs []string) {
-	for _, f := range s.Functions {
-		if dir := path.Dir(f.File); !slices.Contains(dirs, dir) {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
-}
-
 // starterFiles returns the files in a starter package. It parses them only once.
 func (c *Code) starterFiles(dir string) (files []*ast.File, err error) {
 	if c.parsed[dir] == nil {
@@ -213,7 +202,7 @@ func (c *Code) starterFiles(dir string) (files []*ast.File, err error) {
 // parse returns a package's files, excluding its tests.
 func (c *Code) parse(tree overlay.Files, dir string) (files []*ast.File, err error) {
 	for _, name := range tree.Dir(dir).Paths() {
-		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+		if !gofile.IsSource(name) {
 			continue
 		}
 		name = path.Join(dir, name)
@@ -246,7 +235,7 @@ func (s selection) groups(files []*ast.File) []Group {
 		for _, d := range file.Decls {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
-				functions[receiverOf(d)] = append(functions[receiverOf(d)], d)
+				functions[gofile.Receiver(d)] = append(functions[gofile.Receiver(d)], d)
 			case *ast.GenDecl:
 				if d.Tok == token.TYPE {
 					typeDecls = append(typeDecls, d)
@@ -379,14 +368,6 @@ func (s selection) isCalledEarly(f *ast.FuncDecl, self course.Function) bool {
 	caller, isNeeded := s.firstUse(f)
 	opened := slices.IndexFunc(s.stage.Functions, func(other course.Function) bool { return other.File == self.File })
 	return isNeeded && caller < opened
-}
-
-// receiverOf returns the name of a method's receiver type, or "" for a function.
-func receiverOf(f *ast.FuncDecl) string {
-	if f.Recv == nil {
-		return ""
-	}
-	return typeName(f.Recv.List[0].Type).Name
 }
 
 // typeOfConstants returns the type of a group of constants if its first line names a type from the

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
 )
@@ -239,7 +240,7 @@ func commentsOf(dir string, d ast.Decl) map[Name]string {
 				add(node.Names, cmp.Or(node.Doc, group.Doc), node.Comment)
 			}
 		case *ast.Field:
-			add(fieldNames(node), node.Doc, node.Comment)
+			add(gofile.FieldNames(node), node.Doc, node.Comment)
 		}
 	}
 	comments := map[Name]string{}

@@ -4,7 +4,6 @@
 package given
 
 import (
-	"cmp"
 	"errors"
 	"go/ast"
 	"go/token"
@@ -15,6 +14,7 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/starter"
 )
 
@@ -98,7 +98,7 @@ func (c *Code) needs(s course.Stage) (firstUses, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, dir := range dirsOf(s) {
+	for _, dir := range starter.Dirs(s) {
 		if _, err := c.check(dir); err != nil {
 			return nil, err
 		}
@@ -275,13 +275,7 @@ func typeText(t ast.Expr) string {
 		return types.ExprString(t)
 	}
 	list := func(parameters *ast.FieldList) string {
-		var texts []string
-		for _, field := range cmp.Or(parameters, &ast.FieldList{}).List {
-			for range max(1, len(field.Names)) {
-				texts = append(texts, types.ExprString(field.Type))
-			}
-		}
-		return "(" + strings.Join(texts, ", ") + ")"
+		return "(" + strings.Join(gofile.Types(parameters), ", ") + ")"
 	}
 	return list(function.Params) + " " + list(function.Results)
 }
@@ -313,70 +307,14 @@ type placedName struct {
 	pos token.Pos
 }
 
-// namesOf returns the names that d declares. A type comes before its fields or interface methods.
+// namesOf returns the names that d declares, as [gofile.Names] does.
 func namesOf(dir string, d ast.Decl) (names []placedName) {
-	add := func(id *ast.Ident, top, member string) {
-		names = append(names, placedName{Name{Dir: dir, Top: top, Member: member}, id.Pos()})
-	}
-	switch d := d.(type) {
-	case *ast.FuncDecl:
-		if d.Recv == nil {
-			add(d.Name, d.Name.Name, "")
-		} else {
-			add(d.Name, typeName(d.Recv.List[0].Type).Name, d.Name.Name)
+	for _, id := range gofile.Names(d) {
+		name := Name{Dir: dir, Top: id.Owner, Member: id.Name}
+		if id.Owner == "" {
+			name = Name{Dir: dir, Top: id.Name}
 		}
-	case *ast.GenDecl:
-		for _, spec := range d.Specs {
-			switch spec := spec.(type) {
-			case *ast.ValueSpec:
-				for _, id := range spec.Names {
-					add(id, id.Name, "")
-				}
-			case *ast.TypeSpec:
-				add(spec.Name, spec.Name.Name, "")
-				for _, field := range fieldsOf(spec) {
-					for _, id := range fieldNames(field) {
-						add(id, spec.Name.Name, id.Name)
-					}
-				}
-			}
-		}
+		names = append(names, placedName{name, id.Pos()})
 	}
 	return names
-}
-
-// fieldsOf returns a struct's fields or an interface's methods.
-func fieldsOf(spec *ast.TypeSpec) []*ast.Field {
-	switch t := spec.Type.(type) {
-	case *ast.StructType:
-		return t.Fields.List
-	case *ast.InterfaceType:
-		return t.Methods.List
-	}
-	return nil
-}
-
-// fieldNames returns a field's names. An embedded field is named after its type.
-func fieldNames(field *ast.Field) []*ast.Ident {
-	if field.Names == nil {
-		return []*ast.Ident{typeName(field.Type)}
-	}
-	return field.Names
-}
-
-// typeName returns the T in *T, T[E] or pkg.T. For any other type, it returns an empty name.
-func typeName(t ast.Expr) *ast.Ident {
-	switch t := t.(type) {
-	case *ast.Ident:
-		return t
-	case *ast.StarExpr:
-		return typeName(t.X)
-	case *ast.IndexExpr:
-		return typeName(t.X)
-	case *ast.IndexListExpr:
-		return typeName(t.X)
-	case *ast.SelectorExpr:
-		return t.Sel
-	}
-	return &ast.Ident{}
 }

@@ -17,6 +17,7 @@ import (
 
 	"tinykv/internal/screen"
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
 )
@@ -92,7 +93,7 @@ func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole st
 	var usable []*ast.Field
 	words := 0
 	for _, field := range fields.List {
-		if slices.ContainsFunc(fieldNames(field), s.canUse) {
+		if slices.ContainsFunc(gofile.FieldNames(field), s.canUse) {
 			usable = append(usable, field)
 			words += len(strings.Fields(s.fieldText(field)))
 		}
@@ -103,8 +104,8 @@ func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole st
 	var lines []string
 	shownIn := "" // the stage whose page shows the omitted fields
 	for _, field := range usable {
-		name := fieldNames(field)[0].Name
-		isNeeded := slices.ContainsFunc(fieldNames(field), func(id *ast.Ident) bool { return s.needs(top, id.Name) })
+		name := gofile.FieldNames(field)[0].Name
+		isNeeded := slices.ContainsFunc(gofile.FieldNames(field), func(id *ast.Ident) bool { return s.needs(top, id.Name) })
 		isEmbedded := field.Names == nil
 		earlier := s.earlierStage(top, name)
 		switch {

@@ -23,8 +23,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"golang.org/x/mod/modfile"
 
@@ -296,7 +294,7 @@ func (s *testSources) add(name string, content []byte) error {
 		if f.Name.Name == "TestMain" {
 			return fmt.Errorf("%s: graded tests can't have a TestMain: the grader adds its own", name)
 		}
-		if isTestName(f.Name.Name) {
+		if gofile.IsTestName(f.Name.Name) {
 			s.tests[f.Name.Name] = true
 		}
 	}
@@ -313,13 +311,6 @@ func (s *testSources) addLogCalls(name string, fset *token.FileSet, file *ast.Fi
 		}
 		return true
 	})
-}
-
-// isTestName applies the go command's rule: "Test" must not be followed by a lowercase letter.
-func isTestName(name string) bool {
-	rest, ok := strings.CutPrefix(name, "Test")
-	first, _ := utf8.DecodeRuneInString(rest)
-	return ok && (rest == "" || !unicode.IsLower(first))
 }
 
 func sumFile(path string) (sum [sha256.Size]byte, err error) {

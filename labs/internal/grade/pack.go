@@ -28,6 +28,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/workspace"
 )
@@ -102,7 +103,7 @@ func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 // checkPackTest validates one test in a PackFile. table holds the course's stages.
 func checkPackTest(t packTest, table []course.Stage) error {
 	switch {
-	case !isTestName(t.Name) || !token.IsIdentifier(t.Name):
+	case !gofile.IsTestName(t.Name) || !token.IsIdentifier(t.Name):
 		return fmt.Errorf("%q is not a valid test function name", t.Name)
 	case t.Points < 1:
 		return fmt.Errorf("%s is worth %d points: give it at least 1", t.Name, t.Points)

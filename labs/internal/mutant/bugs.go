@@ -116,34 +116,19 @@ func (b *Bug) Search(ctx context.Context, root string, timeout time.Duration) (F
 	return f, nil
 }
 
-// changes returns the reference's files with the bug applied.
-func (b *Bug) changes(root string) (overlay.Files, error) {
-	var names []string
-	for _, e := range b.Edits {
-		names = append(names, e.File)
-	}
-	files, err := overlay.ReadFiles(root, names)
-	if err != nil {
-		return nil, err
-	}
-	return overlay.Apply(files, b.Edits)
-}
-
 // build compiles the tests in b.Package with the bug applied. program is the output file.
 func (b *Bug) build(ctx context.Context, root, program string) error {
-	changes, err := b.changes(root)
+	tree, err := overlay.Read(root)
 	if err != nil {
 		return err
 	}
-	mounted, err := overlay.Mount(root, changes)
+	changes, err := overlay.Apply(tree, b.Edits)
 	if err != nil {
 		return err
 	}
-	defer mounted.Close()
-	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", mounted.Flag(), "-o", program, b.Package)
-	build.Dir = root
-	if output, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s: %w\n%s", b.Package, err, mounted.Origin(string(output)))
+	messages, err := overlay.Go(ctx, root, changes, "test", "-c", "-vet=off", "-o", program, b.Package)
+	if messages != "" {
+		return fmt.Errorf("build %s:\n%s", b.Package, messages)
 	}
-	return nil
+	return err
 }

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -222,11 +223,7 @@ func parse(name string, content []byte) (*source, error) {
 			s.rest += s.slice(d.Pos(), d.End()) + "\n"
 			continue
 		}
-		key := f.Name.Name
-		if f.Recv != nil {
-			receiver := f.Recv.List[0].Type
-			key = strings.TrimPrefix(s.slice(receiver.Pos(), receiver.End()), "*") + "." + key
-		}
+		key := gofile.FunctionName(f)
 		s.functions[key] = f
 		s.names = append(s.names, key)
 	}
@@ -240,19 +237,6 @@ func (s *source) slice(from, to token.Pos) string {
 
 func (s *source) text(f *ast.FuncDecl) string { return s.slice(f.Pos(), f.End()) }
 
-// types returns the types of the fields, one per name.
-func (s *source) types(fields *ast.FieldList) (types []string) {
-	if fields == nil {
-		return nil
-	}
-	for _, f := range fields.List {
-		for range max(1, len(f.Names)) {
-			types = append(types, s.slice(f.Type.Pos(), f.Type.End()))
-		}
-	}
-	return types
-}
-
 // dispatch returns the statement that the original function uses to call an entry's copy. The
 // original is oldFunc in oldFile. The entry's version is newFunc in newFile, and its copy has the
 // given name.
@@ -262,9 +246,9 @@ func (s *source) types(fields *ast.FieldList) (types []string) {
 func dispatch(
 	oldFile *source, oldFunc *ast.FuncDecl, newFile *source, newFunc *ast.FuncDecl, name string,
 ) (string, bool) {
-	same := slices.Equal(oldFile.types(oldFunc.Recv), newFile.types(newFunc.Recv)) &&
-		slices.Equal(oldFile.types(oldFunc.Type.Params), newFile.types(newFunc.Type.Params)) &&
-		slices.Equal(oldFile.types(oldFunc.Type.Results), newFile.types(newFunc.Type.Results))
+	same := slices.Equal(gofile.Types(oldFunc.Recv), gofile.Types(newFunc.Recv)) &&
+		slices.Equal(gofile.Types(oldFunc.Type.Params), gofile.Types(newFunc.Type.Params)) &&
+		slices.Equal(gofile.Types(oldFunc.Type.Results), gofile.Types(newFunc.Type.Results))
 	isGeneric := oldFunc.Type.TypeParams != nil
 	if !same || isGeneric {
 		return "", false

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -55,7 +56,7 @@ func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 //	func Get() (r0 int, r1 error) { defer func() { ... wraps r1 ... }();
 func (s *source) wrapErrors(text, function string) string {
 	f := s.functions[function]
-	types := s.types(f.Type.Results)
+	types := gofile.Types(f.Type.Results)
 	if !slices.Contains(types, "error") {
 		return text
 	}

@@ -15,12 +15,7 @@
 // Example:
 //
 //	edited, err := overlay.Apply(reference, []overlay.Edit{{File: "kv/raw/get.go", Old: "<=", New: "<"}})
-//	mounted, err := overlay.Mount(root, edited)
-//	defer mounted.Close()
-//	build := exec.Command("go", "test", "-c", "-trimpath", mounted.Flag(), "-o", binary, "./labs/tests/1b")
-//	build.Dir = root
-//	output, err := build.CombinedOutput()
-//	fmt.Print(mounted.Origin(string(output))) // with the paths of the tree
+//	messages, err := overlay.Go(ctx, root, edited, "test", "-c", "-o", binary, "./labs/tests/1b")
 //
 // The tests check these properties of the go command (Go 1.26):
 //

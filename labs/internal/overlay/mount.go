@@ -4,14 +4,19 @@ package overlay
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
+	"strings"
 )
 
 // Mounted is a set of changes that the go command can build with until Close is called.
@@ -110,3 +115,22 @@ func (m *Mounted) Origin(output string) string { return m.origin.ReplaceAllStrin
 
 // Close removes the files that Mount wrote.
 func (m *Mounted) Close() error { return os.RemoveAll(m.dir) }
+
+// Go runs a go command, such as "build" or "vet", in the tree at root with changes overlaid on it.
+// If the command fails, messages is what it printed, with the paths of the tree. An error means
+// that it couldn't run, or was interrupted.
+func Go(ctx context.Context, root string, changes Files, verb string, args ...string) (messages string, err error) {
+	m, err := Mount(root, changes)
+	if err != nil {
+		return "", err
+	}
+	defer m.Close()
+	cmd := exec.CommandContext(ctx, "go", append([]string{verb, "-trimpath", "-buildvcs=false", m.Flag()}, args...)...)
+	var stderr strings.Builder
+	cmd.Dir, cmd.Stderr = root, &stderr
+	err = cmd.Run()
+	if _, failed := errors.AsType[*exec.ExitError](err); !failed || ctx.Err() != nil {
+		return "", cmp.Or(ctx.Err(), err)
+	}
+	return cmp.Or(strings.TrimSpace(m.Origin(stderr.String())), err.Error()), nil
+}

@@ -5,12 +5,9 @@
 package proof
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -64,24 +61,11 @@ func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, err
 func (p *prover) goCommand(
 	ctx context.Context, verb string, changes overlay.Files, packages []string,
 ) ([]string, error) {
-	mounted, err := overlay.Mount(p.root, changes)
-	if err != nil {
+	messages, err := overlay.Go(ctx, p.root, changes, verb, packages...)
+	if messages == "" {
 		return nil, err
 	}
-	defer mounted.Close()
-	cmd := exec.CommandContext(ctx, "go", append([]string{verb, mounted.Flag(), "-trimpath"}, packages...)...)
-	cmd.Dir = p.root
-	output, err := cmd.CombinedOutput()
-	var failed *exec.ExitError
-	switch {
-	case err == nil:
-		return nil, nil
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case errors.As(err, &failed):
-		return []string{"go " + verb + ":\n" + strings.TrimSpace(mounted.Origin(string(output)))}, nil
-	}
-	return nil, fmt.Errorf("run go %s: %w", verb, err)
+	return []string{"go " + verb + ":\n" + messages}, nil
 }
 
 // checkRed runs the stage's tests with stubs for its functions. The code for the other stages comes
@@ -309,7 +293,4 @@ func (p *prover) runTests(ctx context.Context, changes overlay.Files, s course.S
 }
 
 // oneLine replaces each run of white space by one space.
-func oneLine(text string) string {
-	words := bytes.Fields([]byte(text))
-	return string(bytes.Join(words, []byte(" ")))
-}
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

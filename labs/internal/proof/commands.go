@@ -3,6 +3,7 @@
 package proof
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/sandbox"
 	"tinykv/labs/internal/workspace"
 )
 
@@ -39,8 +41,8 @@ func checkCommands(ctx context.Context, p *prover, s course.Stage) (problems []s
 	if err := ctx.Err(); err != nil {
 		return problems, err
 	}
-	if problem := p.solve(dir, s); problem != "" {
-		return append(problems, problem), nil
+	if err := p.solve(dir, s); err != nil {
+		return append(problems, err.Error()), nil
 	}
 	problems = append(problems, runBlocks(ctx, dir, s, blocks, "sh done")...)
 	return problems, ctx.Err()
@@ -60,21 +62,18 @@ func runBlocks(ctx context.Context, dir string, s course.Stage, blocks []block, 
 	return problems
 }
 
-// solve replaces the stage's files in the workspace at dir with those from the reference. It
-// returns a problem, or "".
-func (p *prover) solve(dir string, s course.Stage) string {
+// solve replaces the stage's files in the workspace at dir with those from the reference. The
+// caller reports any error as a problem with the course.
+func (p *prover) solve(dir string, s course.Stage) error {
 	tree, err := workspace.FindFor(dir, p.Table)
 	if err != nil {
-		return err.Error()
+		return err
 	}
 	solution, err := tree.Solution(s)
-	if err != nil {
-		return err.Error()
+	if err == nil {
+		_, err = tree.Rewrite(solution, s.ID)
 	}
-	if _, err := tree.Rewrite(solution, s.ID); err != nil {
-		return err.Error()
-	}
-	return ""
+	return err
 }
 
 // runBlock runs a script in dir and returns a problem if the exit status is not as expected.
@@ -104,13 +103,13 @@ func runScript(ctx context.Context, dir, script, input string) (output []byte, e
 	// A student may be offline and doesn't run commands under our make.
 	cmd.Env = append(os.Environ(), "GOPROXY=off", "MAKEFLAGS=", "MAKELEVEL=")
 	cmd.WaitDelay = 5 * time.Second
-	ownGroup(cmd)
-	output, err = cmd.CombinedOutput()
-	endGroup(cmd)
+	var printed bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &printed, &printed
+	err = sandbox.RunTrusted(cmd) // a handout may start a server in the background
 	if ctx.Err() != nil {
 		err = fmt.Errorf("it did not finish within %v", commandTimeout)
 	}
-	return output, err
+	return printed.Bytes(), err
 }
 
 // tail returns the last lines of the output.

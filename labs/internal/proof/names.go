@@ -77,13 +77,12 @@ var (
 // check returns a problem for each name missing from the starter. It searches the stage's handout
 // and walkthroughs, the comments in its packages, and its test messages.
 func (t *nameTable) check(s course.Stage) (problems []string) {
-	var dirs, absent []string
-	for _, file := range s.Files() {
-		if dir := path.Dir(file); !slices.Contains(dirs, dir) {
-			dirs = append(dirs, dir)
-			absent = append(absent, t.absent[dir]...)
-		}
+	var absent []string
+	dirs := starter.Dirs(s)
+	for _, dir := range dirs {
+		absent = append(absent, t.absent[dir]...)
 	}
+
 	wholeLine := func(line string) string { return line }
 	for _, page := range []string{s.Handout, s.Walkthroughs()} {
 		problems = append(problems, t.checkFile(page, absent, wholeLine)...)

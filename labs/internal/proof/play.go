@@ -115,8 +115,8 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 			return []string{err.Error()}, ctx.Err()
 		}
 	}
-	if problem := p.solve(p.playground.dir, s); problem != "" {
-		return []string{problem}, nil
+	if err := p.solve(p.playground.dir, s); err != nil {
+		return []string{err.Error()}, nil
 	}
 	// This builds the program, which the sessions then run concurrently.
 	const succeeds = true

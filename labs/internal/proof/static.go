@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"go/ast"
-	"go/parser"
 	"go/scanner"
 	"go/token"
 	"path"
@@ -16,6 +15,7 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
 	"tinykv/labs/internal/workspace"
@@ -110,27 +110,17 @@ func (p *prover) strayTests() (problems []string) {
 }
 
 // testFunctions returns the names of a package's Test functions.
-func testFunctions(files overlay.Files) ([]string, error) {
-	var names []string
+func testFunctions(files overlay.Files) (names []string, err error) {
 	for _, name := range files.Paths() {
 		if !strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, files[name], parser.SkipObjectResolution)
+		file, err := gofile.Parse(name, files[name], 0)
 		if err != nil {
 			return nil, err
 		}
 		for _, d := range file.Decls {
-			f, ok := d.(*ast.FuncDecl)
-			if !ok || f.Recv != nil {
-				continue
-			}
-			if !strings.HasPrefix(f.Name.Name, "Test") || f.Name.Name == "TestMain" {
-				continue
-			}
-			rest := strings.TrimPrefix(f.Name.Name, "Test")
-			continuesWord := rest != "" && 'a' <= rest[0] && rest[0] <= 'z' // as in Testify
-			if !continuesWord {
+			if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && gofile.IsTestName(f.Name.Name) {
 				names = append(names, f.Name.Name)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -49,14 +50,9 @@ type emptier struct {
 
 // body returns the return statement of an empty function.
 func (e emptier) body(f *ast.FuncType) string {
-	if f.Results == nil {
-		return "return"
-	}
 	var values []string
-	for _, field := range f.Results.List {
-		for range max(1, len(field.Names)) {
-			values = append(values, e.value(types.ExprString(field.Type)))
-		}
+	for _, result := range gofile.Types(f.Results) {
+		values = append(values, e.value(result))
 	}
 	return "return " + strings.Join(values, ", ")
 }

@@ -6,7 +6,6 @@ import (
 	"go/ast"
 	"go/types"
 	"maps"
-	"path"
 	"slices"
 
 	"tinykv/labs/course"
@@ -24,8 +23,8 @@ type HelperUse struct {
 // HelperUses returns the uses of a stage's helpers, all of which are in the stage's files.
 func HelperUses(reference overlay.Files, s course.Stage) (uses []HelperUse, err error) {
 	code := overlay.Files{} // without the tests, to save time
-	for _, file := range s.Files() {
-		maps.Copy(code, reference.Under(path.Dir(file)))
+	for _, dir := range Dirs(s) {
+		maps.Copy(code, reference.Under(dir))
 	}
 	maps.DeleteFunc(code, func(name string, _ []byte) bool { return isTest(name) })
 	packages, err := load(code, s)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/tools/go/ast/astutil"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -62,7 +63,7 @@ func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
 // keys returns a declaration's names in the form the course table uses.
 func keys(d ast.Decl) (names []string) {
 	if f, ok := d.(*ast.FuncDecl); ok {
-		return []string{functionName(f)}
+		return []string{gofile.FunctionName(f)}
 	}
 	for _, id := range declared(d) {
 		names = append(names, id.Name)

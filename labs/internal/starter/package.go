@@ -4,7 +4,6 @@
 package starter
 
 import (
-	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -15,6 +14,7 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -35,19 +35,26 @@ type pkg struct {
 	absent map[ast.Node][]*ast.Ident
 }
 
-// load returns the packages that contain a stage's files.
-func load(reference overlay.Files, s course.Stage) ([]*pkg, error) {
-	var packages []*pkg
-	var dirs []string
-	for _, file := range s.Files() {
-		if dir := path.Dir(file); !slices.Contains(dirs, dir) {
-			p, err := loadDir(reference, dir, s)
-			if err != nil {
-				return nil, fmt.Errorf("make the starter: stage %s: %w", s.ID, err)
+// Dirs returns the directories of the stages' exercises, in the order of their tasks.
+func Dirs(stages ...course.Stage) (dirs []string) {
+	for _, s := range stages {
+		for _, f := range s.Functions {
+			if dir := path.Dir(f.File); !slices.Contains(dirs, dir) {
+				dirs = append(dirs, dir)
 			}
-			packages = append(packages, p)
-			dirs = append(dirs, dir)
 		}
+	}
+	return dirs
+}
+
+// load returns the packages that contain a stage's files, sorted by directory.
+func load(reference overlay.Files, s course.Stage) (packages []*pkg, err error) {
+	for _, dir := range slices.Sorted(slices.Values(Dirs(s))) {
+		p, err := loadDir(reference, dir, s)
+		if err != nil {
+			return nil, fmt.Errorf("make the starter: stage %s: %w", s.ID, err)
+		}
+		packages = append(packages, p)
 	}
 	return packages, nil
 }
@@ -80,7 +87,7 @@ func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) 
 	// The type checker has no access to imported packages, so it reports many unknown names. We
 	// ignore these errors because it still resolves this package's own names, and only those matter
 	// here.
-	config := types.Config{Importer: noImports{}, Error: func(error) {}, FakeImportC: true}
+	config := types.Config{Error: func(error) {}, FakeImportC: true}
 	_, _ = config.Check(dir, p.fset, files, &p.info)
 
 	for _, f := range s.Functions {
@@ -95,11 +102,6 @@ func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) 
 	return p, nil
 }
 
-// noImports is a types.Importer that rejects every import.
-type noImports struct{}
-
-func (noImports) Import(string) (*types.Package, error) { return nil, errors.New("not loaded") }
-
 // findFunction adds the declaration of the entry point f to p.entries.
 func (p *pkg) findFunction(f course.Function) error {
 	file := p.files[f.File]
@@ -107,7 +109,7 @@ func (p *pkg) findFunction(f course.Function) error {
 		return fmt.Errorf("there is no file %s", f.File)
 	}
 	for _, d := range file.Decls {
-		if d, ok := d.(*ast.FuncDecl); ok && functionName(d) == f.Name {
+		if d, ok := d.(*ast.FuncDecl); ok && gofile.FunctionName(d) == f.Name {
 			if d.Body == nil {
 				return fmt.Errorf("%s needs a body", f)
 			}
@@ -118,32 +120,12 @@ func (p *pkg) findFunction(f course.Function) error {
 	return fmt.Errorf("%s has no function %s", f.File, f.Name)
 }
 
-// functionName returns the name as it appears in the course table: "Open", "snapshot.Get".
-func functionName(d *ast.FuncDecl) string {
-	if d.Recv == nil {
-		return d.Name.Name
-	}
-	receiver := d.Recv.List[0].Type
-	if pointer, ok := receiver.(*ast.StarExpr); ok {
-		receiver = pointer.X
-	}
-	if generic, ok := receiver.(*ast.IndexExpr); ok {
-		receiver = generic.X
-	}
-	return types.ExprString(receiver) + "." + d.Name.Name
-}
-
-// declared returns the names that a declaration adds to its package.
+// declared returns the names that a declaration adds to its package, or a method's name.
 func declared(d ast.Decl) (names []*ast.Ident) {
-	if f, ok := d.(*ast.FuncDecl); ok {
-		return []*ast.Ident{f.Name}
-	}
-	for _, s := range d.(*ast.GenDecl).Specs {
-		switch s := s.(type) {
-		case *ast.TypeSpec:
-			names = append(names, s.Name)
-		case *ast.ValueSpec:
-			names = append(names, s.Names...)
+	_, isFunction := d.(*ast.FuncDecl)
+	for _, name := range gofile.Names(d) {
+		if name.Owner == "" || isFunction {
+			names = append(names, name.Ident)
 		}
 	}
 	return names
@@ -242,7 +224,7 @@ func (p *pkg) bindMethods() {
 				continue
 			}
 			isEntry := p.entries[f] != ""
-			receiver, _, _ := strings.Cut(functionName(f), ".")
+			receiver := gofile.Receiver(f)
 			if !isEntry && absentTypes[receiver] != nil {
 				p.absent[f] = []*ast.Ident{absentTypes[receiver]}
 			}
@@ -255,7 +237,7 @@ func isTest(file string) bool { return strings.HasSuffix(file, "_test.go") }
 // mentions reports whether a contract refers to what n declares: [decide], Server.decide, or a
 // camel-case name such as latchShared.
 func mentions(contract string, n ast.Node, name string) bool {
-	if f, ok := n.(*ast.FuncDecl); ok && f.Recv != nil && strings.Contains(contract, functionName(f)) {
+	if f, ok := n.(*ast.FuncDecl); ok && f.Recv != nil && strings.Contains(contract, gofile.FunctionName(f)) {
 		return true
 	}
 	isLinked := strings.Contains(contract, "["+name+"]")

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/tools/go/cfg"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -130,7 +131,7 @@ func Written(tree overlay.Files, s course.Stage) map[course.Function]string {
 	written := map[course.Function]string{}
 	for _, name := range tree.Paths() {
 		isBeside := func(f course.Function) bool { return path.Dir(f.File) == path.Dir(name) }
-		if path.Ext(name) != ".go" || isTest(name) || !slices.ContainsFunc(s.Functions, isBeside) {
+		if !gofile.IsSource(name) || !slices.ContainsFunc(s.Functions, isBeside) {
 			continue
 		}
 		file, _ := parser.ParseFile(token.NewFileSet(), name, string(tree[name]), parser.SkipObjectResolution)
@@ -140,7 +141,7 @@ func Written(tree overlay.Files, s course.Stage) map[course.Function]string {
 				continue
 			}
 			for _, f := range s.Functions {
-				if f.Name == functionName(d) && isBeside(f) {
+				if f.Name == gofile.FunctionName(d) && isBeside(f) {
 					text := tree[name][d.Pos()-file.FileStart:]
 					written[f] = string(text[:min(int(d.End()-d.Pos()), len(text))])
 				}
@@ -185,7 +186,7 @@ func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 // moved it to another file in its package.
 func isStub(tree overlay.Files, s course.Stage, f course.Function) bool {
 	for name, text := range tree.Dir(path.Dir(f.File)) {
-		if path.Ext(name) == ".go" && !isTest(name) && hasStub(string(text), s, f.Name) {
+		if gofile.IsSource(name) && hasStub(string(text), s, f.Name) {
 			return true
 		}
 	}

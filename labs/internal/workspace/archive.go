@@ -81,10 +81,7 @@ func tracked(root string) (overlay.Files, error) {
 // produce identical archives.
 func pack(files overlay.Files) ([]byte, error) {
 	var out bytes.Buffer
-	zip, err := gzip.NewWriterLevel(&out, gzip.BestCompression)
-	if err != nil {
-		return nil, err
-	}
+	zip := gzip.NewWriter(&out)
 	archive := tar.NewWriter(zip)
 	for _, name := range files.Paths() {
 		header := &tar.Header{

@@ -151,9 +151,8 @@ import _ "tinykv/internal/editor"
 // student's own tests rebuild themselves with the reference's code in place of those stubs.
 func addEditorFiles(files overlay.Files, stages []course.Stage) {
 	for _, s := range stages {
-		for _, f := range s.Functions {
+		for _, dir := range starter.Dirs(s) {
 			if s.InDatabase() {
-				dir := path.Dir(f.File)
 				files[path.Join(dir, EditorFile)] = fmt.Appendf(nil, editorSource, path.Base(dir))
 			}
 		}

@@ -11,15 +11,14 @@ import (
 	"go/parser"
 	"go/token"
 	"os"
-	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 
 	"golang.org/x/tools/go/ast/astutil"
 
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
 )
 
 // MergeFile applies the changes between two versions of a starter's Go file to the student's
@@ -61,11 +60,11 @@ func mendImports(merged, previous, next []byte) ([]byte, error) {
 	before, after := importsIn(previous), importsIn(next)
 	mended := false
 	for _, i := range slices.Concat(before, after) {
-		hasName := func(other importLine) bool { return other.name() == i.name() }
+		hasName := func(other importLine) bool { return other.name == i.name }
 		isForItsEffect := i.alias == "_" || i.alias == "."
 		switch {
 		case isForItsEffect || slices.Contains(before, i) == slices.Contains(after, i):
-		case !usesPackage(file, i.name()):
+		case !usesPackage(file, i.name):
 			mended = astutil.DeleteNamedImport(positions, file, i.alias, i.path) || mended
 		case !slices.ContainsFunc(importsIn(merged), hasName):
 			mended = astutil.AddNamedImport(positions, file, i.alias, i.path) || mended
@@ -80,23 +79,13 @@ func mendImports(merged, previous, next []byte) ([]byte, error) {
 }
 
 // importLine is one import. alias is empty if the line has none.
-type importLine struct{ alias, path string }
-
-var majorVersion = regexp.MustCompile(`/v\d+$`)
-
-// name returns the package's name in the importing file.
-func (i importLine) name() string {
-	if i.alias != "" {
-		return i.alias
-	}
-	return path.Base(majorVersion.ReplaceAllString(i.path, ""))
-}
+type importLine struct{ alias, path, name string }
 
 // importsIn returns a file's imports, as far as they can be parsed.
 func importsIn(text []byte) (imports []importLine) {
 	file, _ := parser.ParseFile(token.NewFileSet(), "", text, parser.ImportsOnly) // the compiler reports errors
 	for _, spec := range file.Imports {
-		i := importLine{path: strings.Trim(spec.Path.Value, "\"`")}
+		i := importLine{path: gofile.ImportPath(spec), name: starter.ImportedName(spec)}
 		if spec.Name != nil {
 			i.alias = spec.Name.Name
 		}

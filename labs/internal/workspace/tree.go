@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/jsonfile"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
 )
 
 // Paths within a workspace.
@@ -99,14 +101,10 @@ func open(root string, stages []course.Stage) (*Tree, error) {
 
 // hasEditorFile reports whether the tree at root has an EditorFile, which only workspaces have.
 func hasEditorFile(root string, stages []course.Stage) bool {
-	for _, s := range stages {
-		for _, file := range s.Files() {
-			if _, err := os.Stat(filepath.Join(root, filepath.Dir(file), EditorFile)); err == nil {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(starter.Dirs(stages...), func(dir string) bool {
+		_, err := os.Stat(filepath.Join(root, dir, EditorFile))
+		return err == nil
+	})
 }
 
 // Stages returns the table of the tree's course. Callers must not modify it.

@@ -3,13 +3,10 @@
 package workspace
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -202,18 +199,5 @@ func (t *Tree) compile(ctx context.Context, s course.Stage) (messages []string, 
 
 // export compiles the tests in dir with an overlay, and returns the compiler's messages.
 func (t *Tree) export(ctx context.Context, dir string, changes overlay.Files) (messages string, err error) {
-	mounted, err := overlay.Mount(t.Root, changes)
-	if err != nil {
-		return "", err
-	}
-	defer mounted.Close()
-	cmd := exec.CommandContext(ctx, "go", "list", "-export", "-test", "-trimpath", mounted.Flag(), "./"+dir)
-	cmd.Dir = t.Root
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	err = cmd.Run()
-	if _, failed := errors.AsType[*exec.ExitError](err); !failed || ctx.Err() != nil {
-		return "", errors.Join(err, ctx.Err())
-	}
-	return cmp.Or(strings.TrimSpace(mounted.Origin(stderr.String())), err.Error()), nil
+	return overlay.Go(ctx, t.Root, changes, "list", "-export", "-test", "./"+dir)
 }

@@ -7,13 +7,15 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"path"
 	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 
 	"golang.org/x/mod/modfile"
 
+	"tinykv/labs/internal/gofile"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -71,79 +73,33 @@ func put(m map[string]map[string]bool, key, value string) {
 }
 
 func (t *Declarations) addFile(file *ast.File) {
-	pkg := file.Name.Name
 	for _, s := range file.Imports {
-		if p, err := strconv.Unquote(s.Path.Value); err == nil && !strings.HasPrefix(p, t.module+"/") {
+		if p := gofile.ImportPath(s); !strings.HasPrefix(p, t.module+"/") {
 			t.libraries[path.Base(p)] = true
 		}
 	}
 	for _, d := range file.Decls {
-		switch d := d.(type) {
-		case *ast.FuncDecl:
-			t.all[d.Name.Name] = true
-			if d.Recv == nil {
-				put(t.packages, pkg, d.Name.Name)
-			} else if recv := receiverName(d); recv != "" {
-				put(t.members, recv, d.Name.Name)
-			}
-		case *ast.GenDecl:
-			for _, s := range d.Specs {
-				t.addSpec(pkg, s)
-			}
-		}
-	}
-}
-
-// addSpec records the names in a constant, variable or type spec, including a type's members.
-func (t *Declarations) addSpec(pkg string, s ast.Spec) {
-	switch s := s.(type) {
-	case *ast.ValueSpec:
-		for _, id := range s.Names {
-			put(t.packages, pkg, id.Name)
+		for _, id := range gofile.Names(d) {
 			t.all[id.Name] = true
-		}
-	case *ast.TypeSpec:
-		put(t.packages, pkg, s.Name.Name)
-		t.all[s.Name.Name] = true
-		var fields *ast.FieldList
-		switch typ := s.Type.(type) {
-		case *ast.StructType:
-			fields = typ.Fields
-		case *ast.InterfaceType:
-			fields = typ.Methods
-		}
-		if fields == nil {
-			put(t.members, s.Name.Name, "") // records that the type exists
-			return
-		}
-		for _, f := range fields.List {
-			for _, id := range f.Names {
-				put(t.members, s.Name.Name, id.Name)
-				t.all[id.Name] = true
+			if id.Owner == "" {
+				put(t.packages, file.Name.Name, id.Name)
+			} else {
+				put(t.members, id.Owner, id.Name)
 			}
-			if len(f.Names) == 0 { // an embedded type may have any method
-				put(t.members, s.Name.Name, "*")
+		}
+		if group, ok := d.(*ast.GenDecl); ok && group.Tok == token.TYPE {
+			for _, spec := range group.Specs {
+				t.addType(spec.(*ast.TypeSpec))
 			}
 		}
 	}
 }
 
-// receiverName returns the name of a method's receiver type, without a star or type parameters.
-func receiverName(d *ast.FuncDecl) string {
-	t := d.Recv.List[0].Type
-	for {
-		switch x := t.(type) {
-		case *ast.StarExpr:
-			t = x.X
-		case *ast.IndexExpr:
-			t = x.X
-		case *ast.IndexListExpr:
-			t = x.X
-		case *ast.Ident:
-			return x.Name
-		default:
-			return ""
-		}
+// addType records that a type exists, even if it has no members, and whether it embeds another.
+func (t *Declarations) addType(spec *ast.TypeSpec) {
+	put(t.members, spec.Name.Name, "")
+	if slices.ContainsFunc(gofile.Members(spec), func(f *ast.Field) bool { return f.Names == nil }) {
+		put(t.members, spec.Name.Name, "*")
 	}
 }
 
@@ -186,7 +142,7 @@ func (t *Declarations) Unknown(text string) string {
 
 	// A call.
 	if m := callWord.FindStringSubmatch(text); m != nil {
-		if name := m[1]; !t.all[name] && !builtin[name] {
+		if name := m[1]; !t.all[name] && types.Universe.Lookup(name) == nil {
 			return fmt.Sprintf("names the function %s, which does not exist", name)
 		}
 	}
@@ -200,10 +156,4 @@ func cutSymbol(name string) (dir, symbol string, ok bool) {
 		return "", "", false
 	}
 	return name[:i], name[i+1:], true
-}
-
-// builtin lists the functions that may be mentioned even though the tree doesn't declare them.
-var builtin = map[string]bool{
-	"append": true, "cap": true, "clear": true, "close": true, "copy": true, "delete": true, "len": true, "make": true,
-	"max": true, "min": true, "new": true, "panic": true, "print": true, "println": true, "recover": true, "main": true,
 }

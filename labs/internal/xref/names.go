@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
+	"tinykv/labs/internal/starter"
 )
 
 // ForeignFile lists words that look like names from our code but belong to other projects.
@@ -267,7 +268,7 @@ func (t Tree) checkPlaces(text []byte, report reporter) {
 // package.
 func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passage, page string, report reporter) {
 	inStage := map[string]bool{} // the passages in the stage's packages, including all identifiers
-	dirs := packagesOf(s)
+	dirs := starter.Dirs(s)
 	for file := range parts {
 		if slices.Contains(dirs, path.Dir(file)) {
 			for _, p := range parts[file] {
@@ -287,12 +288,4 @@ func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passag
 			}
 		}
 	}
-}
-
-// packagesOf returns the directories of a stage's files.
-func packagesOf(s course.Stage) (dirs []string) {
-	for _, file := range s.Files() {
-		dirs = append(dirs, path.Dir(file))
-	}
-	return dirs
 }

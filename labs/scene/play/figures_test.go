@@ -96,13 +96,10 @@ func wrongProgram(t *testing.T, name string, args ...string) *exec.Cmd {
 		require.NoError(t, err)
 		changes, err := mutant.CombineNamed(tree, w.names)
 		require.NoError(t, err)
-		mounted, err := overlay.Mount(root, changes)
+		messages, err := overlay.Go(t.Context(), root, changes, "test", "-c", "-vet=off", "-o", w.path,
+			"./labs/scene/play")
 		require.NoError(t, err)
-		defer mounted.Close()
-		build := exec.Command("go", "test", "-c", "-vet=off", "-trimpath", "-buildvcs=false", mounted.Flag(),
-			"-o", w.path)
-		output, err := build.CombinedOutput()
-		require.NoError(t, err, "%s", output)
+		require.Empty(t, messages)
 	})
 	cmd := exec.Command(w.path, args...)
 	cmd.Env = append(os.Environ(), wrongVariable+"=1", mutant.Selection(slices.Index(w.names, name)))
