@@ -82,8 +82,7 @@ func (r *reader) moveTo(pages Files) {
 
 // open loads a page from scratch and looks at the named figure.
 func (r *reader) open(page, name string) {
-	r.Open("about:blank", desktopWidth, windowHeight)
-	r.Open(r.url+page, desktopWidth, windowHeight)
+	r.visit(page, desktopWidth, windowHeight)
 	r.lookAt(name)
 	r.wait()
 }
@@ -171,9 +170,7 @@ func TestBoardWinsEachChallengeByClicks(t *testing.T) {
 		}
 		r.Eval(`document.querySelector(":target").dataset.name`, &name)
 	}
-	var page string
-	r.Eval(`location.pathname`, &page)
-	assert.Equal(t, "/"+pageURL(courseIntroduction), page, "the last challenge leads to the course")
+	assert.Equal(t, "/"+pageURL(courseIntroduction), r.path(), "the last challenge leads to the course")
 
 	r.open(challengesPage, firstChallenge)
 	assert.Equal(t, 12, r.count(".challenge.solved"))
@@ -310,8 +307,7 @@ func TestBoardAndBookPassAxe(t *testing.T) {
 	} {
 		for scheme, width := range map[string]int{"light": desktopWidth, "dark": phoneWidth} {
 			r.Prefer(scheme)
-			r.Open("about:blank", width, windowHeight)
-			r.Open(r.url+page, width, windowHeight)
+			r.visit(page, width, windowHeight)
 			r.wait()
 			var findings []string
 			r.Eval(string(axe)+"; []", &findings)

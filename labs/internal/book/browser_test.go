@@ -4,10 +4,9 @@ package book
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"maps"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path"
 	"path/filepath"
@@ -19,7 +18,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/internal/browser"
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/scene"
 )
@@ -30,6 +28,18 @@ const (
 	desktopWidth = 1280
 	windowHeight = 800
 )
+
+var checksAll = flag.Bool("all", false, "open every page, scene and challenge, instead of a sample")
+
+// sample returns every nth element of a list, or all of it with the flag -all.
+func sample[T any](list []T, n int) (chosen []T) {
+	for i, element := range list {
+		if i%n == 0 || *checksAll {
+			chosen = append(chosen, element)
+		}
+	}
+	return chosen
+}
 
 // measurePage is JavaScript that scrolls to the middle of the page and returns three values:
 //   - Width: the width of the whole page, including any part that overflows the window.
@@ -47,24 +57,16 @@ const measurePage = `(() => {
 
 func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	prerequisite.Long(t, "make proof STAGE=tools")
-	b := browser.Start(t)
-	site, err := builtPages()
-	require.NoError(t, err)
-	dir := t.TempDir()
-	require.NoError(t, site.WriteTo(dir))
-	server := httptest.NewServer(http.FileServer(http.Dir(dir)))
-	defer server.Close()
-
-	for _, width := range []int{phoneWidth, desktopWidth} {
+	b := newReaderWith(t, nil)
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(b.pages)), func(name string) bool {
+		isPage := path.Ext(name) == ".html" && !strings.HasPrefix(strings.TrimPrefix(name, "zh/"), "source/")
+		// Skip pages with a note that the translation is missing or out of date.
+		return !isPage || bytes.Contains(b.pages[name], []byte(`class="note"`))
+	})
+	for width, n := range map[int]int{phoneWidth: 4, desktopWidth: 12} { // a phone has less room
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
-			for _, name := range slices.Sorted(maps.Keys(site)) {
-				isPage := path.Ext(name) == ".html" && !strings.HasPrefix(strings.TrimPrefix(name, "zh/"), "source/")
-				// Skip pages with a note that the translation is missing or out of date.
-				hasNote := bytes.Contains(site[name], []byte(`class="note"`))
-				if !isPage || hasNote {
-					continue
-				}
-				b.Open(server.URL+"/"+name, width, windowHeight)
+			for _, name := range sample(names, n) {
+				b.Open(b.url+"/"+name, width, windowHeight)
 				if strings.Contains(name, "README") || strings.HasSuffix(name, "index.html") {
 					b.Screenshot(fmt.Sprint(strings.ReplaceAll(name, "/", "-"), "-", width))
 				}
@@ -111,20 +113,16 @@ const stepThrough = `[...document.querySelectorAll(".scene")].flatMap((figure) =
 // page and tries the buttons and an arrow key.
 func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 	prerequisite.Long(t, "make proof STAGE=tools")
-	b := browser.Start(t)
-	site, err := builtPages()
-	require.NoError(t, err)
-	dir := t.TempDir()
-	require.NoError(t, site.WriteTo(dir))
+	b := newReaderWith(t, nil)
 	pictures, err := filepath.Glob("../../handouts/scenes/*.svg")
 	require.NoError(t, err)
 	require.NotEmpty(t, pictures)
 
-	for _, file := range pictures {
+	for _, file := range sample(pictures, 3) {
 		name := strings.TrimSuffix(filepath.Base(file), ".svg")
-		figure, ok := scene.Read(site["labs/handouts/scenes/"+name+".svg"])
+		figure, ok := scene.Read(b.pages["labs/handouts/scenes/"+name+".svg"])
 		require.True(t, ok, name)
-		b.Open("file://"+dir+"/"+pageOfScene(t, name), desktopWidth, windowHeight)
+		b.Open("file://"+b.dir+"/"+pageOfScene(t, name), desktopWidth, windowHeight)
 		for _, width := range []int{phoneWidth, desktopWidth} {
 			b.Resize(width, windowHeight)
 			var problems []string
@@ -291,8 +289,7 @@ func searchRanksThePageOfASubjectHigh(t *testing.T, r *reader) {
 		{"/zh", "Leader选举", "handouts/2aa.html"},
 		{"/zh", "Raft日志", "handouts/2ab.html"},
 	} {
-		r.Open(r.url+c.language+"/index.html", desktopWidth, windowHeight)
-		r.Await(fmt.Sprintf(`(search.value = %q) && (await show() ?? true)`, c.query))
+		r.search(c.language+"/index.html", c.query)
 		var found string
 		r.Eval(topThree, &found)
 		assert.Contains(t, found, c.page, c.query)
@@ -326,8 +323,7 @@ var frontPages = map[string]string{"en": "/index.html", "zh": "/zh/index.html"}
 func onFrontPages(r *reader, check func(name string)) {
 	for language, page := range frontPages {
 		for _, screen := range screens {
-			r.Open("about:blank", screen.width, screen.height)
-			r.Open(r.url+page+"#"+firstChallenge, screen.width, screen.height)
+			r.visit(page+"#"+firstChallenge, screen.width, screen.height)
 			check(fmt.Sprint("front-", language, "-", screen.width))
 		}
 	}
@@ -342,8 +338,7 @@ func (r *reader) sees(selector string) (visible bool) {
 func frontPageShowsItsQuickStartOnALaptop(t *testing.T, r *reader) {
 	laptop := screens[0]
 	for language, page := range frontPages {
-		r.Open("about:blank", laptop.width, laptop.height)
-		r.Open(r.url+page, laptop.width, laptop.height)
+		r.visit(page, laptop.width, laptop.height)
 		r.Screenshot("quick-start-" + language)
 		assert.True(t, r.sees("main > :nth-child(1 of .code)"), language)
 	}

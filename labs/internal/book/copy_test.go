@@ -5,9 +5,11 @@ package book
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,49 +55,48 @@ func typedIn(block string) (texts []string) {
 	return texts
 }
 
-// A server doesn't return, so pasted lines after it would never run.
-func TestNoBlockHasACommandAfterAServer(t *testing.T) {
-	foreground := regexp.MustCompile(`(?m)^\S*tinykv (serve|scheduler) .*[^&\\]\n.`)
-	tree := os.DirFS(treeRoot)
+// codeBlocks returns the matches of codeBlock in the Markdown files of both languages, by file.
+func codeBlocks(t *testing.T) map[string][][]string {
+	tree, blocks := os.DirFS(treeRoot), map[string][][]string{}
 	for _, dir := range pageDirs {
 		files, err := fs.Glob(tree, path.Join(dir, "*.md"))
 		require.NoError(t, err)
 		for _, file := range files {
 			text, err := fs.ReadFile(tree, file)
 			require.NoError(t, err)
-			for _, match := range codeBlock.FindAllStringSubmatch(string(text), -1) {
-				assert.NotRegexp(t, foreground, match[2], file)
-			}
+			blocks[file] = codeBlock.FindAllStringSubmatch(string(text), -1)
+		}
+	}
+	return blocks
+}
+
+// A server doesn't return, so pasted lines after it would never run.
+func TestNoBlockHasACommandAfterAServer(t *testing.T) {
+	foreground := regexp.MustCompile(`(?m)^\S*tinykv (serve|scheduler) .*[^&\\]\n.`)
+	for file, blocks := range codeBlocks(t) {
+		for _, match := range blocks {
+			assert.NotRegexp(t, foreground, match[2], file)
 		}
 	}
 }
 
-// The blocks come from the Markdown files of both languages, so the test covers a new block too.
 func buttonsCopyWhatIsTypedInEachTranscript(t *testing.T, r *reader) {
-	tree, checked := os.DirFS(treeRoot), 0
-	for _, dir := range pageDirs {
-		files, err := fs.Glob(tree, path.Join(dir, "*.md"))
-		require.NoError(t, err)
-		for _, file := range files {
-			text, err := fs.ReadFile(tree, file)
-			require.NoError(t, err)
-			var copied map[string][]string
-			for _, match := range codeBlock.FindAllStringSubmatch(string(text), -1) {
-				language, block := match[1], match[2]
-				if language != "console" && !strings.HasPrefix(block, "tinykv> ") {
-					continue
-				}
-				if copied == nil {
-					copied = r.copyAllOn(file)
-				}
+	transcripts := map[string][]string{}
+	for file, blocks := range codeBlocks(t) {
+		for _, match := range blocks {
+			if language, block := match[1], match[2]; language == "console" || strings.HasPrefix(block, "tinykv> ") {
 				require.NotEmpty(t, typedIn(block), "%s: nothing is typed in\n%s", file, block)
-				assert.Equal(t, typedIn(block), copied[block], "%s:\n%s", file, block)
-				checked++
+				transcripts[file] = append(transcripts[file], block)
 			}
 		}
 	}
-	assert.Positive(t, checked)
-	t.Logf("%d transcripts", checked)
+	require.NotEmpty(t, transcripts)
+	for _, file := range sample(slices.Sorted(maps.Keys(transcripts)), 5) {
+		copied := r.copyAllOn(file)
+		for _, block := range transcripts[file] {
+			assert.Equal(t, typedIn(block), copied[block], "%s:\n%s", file, block)
+		}
+	}
 }
 
 // copyAllOn opens the page of a Markdown file and returns the result of copyAll.

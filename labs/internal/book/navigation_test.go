@@ -204,7 +204,7 @@ func exportHasNoHiddenFiles(t *testing.T, r *reader) {
 
 func challengeSpeaksChinese(t *testing.T, r *reader) {
 	r.visit("/zh/doc/architecture/challenges.html", desktopWidth, windowHeight)
-	for _, f := range r.figures("challenges") {
+	for _, f := range sample(r.figures("challenges"), 4) {
 		r.lookAt(f.Name)
 		r.move(f.Challenge.Moves...)
 		for _, part := range []string{".goal b", ".harm", ".won p + p", ".tools .next", ".correct figcaption"} {

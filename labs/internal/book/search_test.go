@@ -94,7 +94,7 @@ func chineseWordOnAnEnglishPageFindsChinesePages(t *testing.T, r *reader) {
 }
 
 func hitOpensAtItsMarkedWord(t *testing.T, r *reader) {
-	for _, query := range []string{"fsync", "lease", "Percolator", "tombstone", "2PC", "租约"} {
+	for _, query := range sample([]string{"fsync", "lease", "Percolator", "tombstone", "2PC", "租约"}, 5) {
 		for hit := 1; hit <= 2; hit++ {
 			r.search("/index.html", query)
 			require.True(t, r.has("#results a"), query)
