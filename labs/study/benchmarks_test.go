@@ -6,7 +6,6 @@ package study
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -23,9 +22,7 @@ func benchmarkCell(t *testing.T, head string, index int) float64 {
 	require.True(t, found, "the page has no row %q", head)
 	row, _, _ := strings.Cut(rest, " |\n")
 	text, _, _ := strings.Cut(strings.Split(row, " | ")[index], "/s")
-	number, err := strconv.ParseFloat(text, 64)
-	require.NoError(t, err, "row %q", head)
-	return number
+	return number(t, text)
 }
 
 func TestChartOfBenchmarksMatchesTheTables(t *testing.T) {

@@ -4,13 +4,11 @@ package study
 
 import (
 	"context"
-	"encoding/csv"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -225,18 +223,11 @@ func TestRequestsFileExplainsEachLatency(t *testing.T) {
 	r := parse(t, "leadership-transfer", "rate 20")
 	r.Requests = filepath.Join(t.TempDir(), "requests.csv")
 	output(t, r)
-	text, err := os.ReadFile(r.Requests)
-	require.NoError(t, err)
-	rows, err := csv.NewReader(strings.NewReader(string(text))).ReadAll()
-	require.NoError(t, err)
+	rows := readCSV(t, r.Requests)
 	require.Len(t, rows, 1+2*120, "a heading, and six seconds of arrivals on each side")
 
 	for _, row := range rows[1:] {
-		cell := func(column string) float64 {
-			value, err := strconv.ParseFloat(row[slices.Index(rows[0], column)], 64)
-			require.NoError(t, err)
-			return value
-		}
+		cell := func(column string) float64 { return number(t, row[slices.Index(rows[0], column)]) }
 		parts := cell("queue_ms") + cell("network_ms") + cell("sync_ms") + cell("apply_ms")
 		assert.InDelta(t, cell("latency_ms"), parts, 0.001)
 		assert.InDelta(t, 2, cell("network_ms"), 0.1, "two round trips")

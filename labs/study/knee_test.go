@@ -6,6 +6,7 @@
 package study
 
 import (
+	"bytes"
 	"encoding/csv"
 	"io"
 	"math"
@@ -26,16 +27,23 @@ var kneeFlags = []string{"network 20ms", "disk 10ms", "sweep rate=50,400,800,320
 // kneeTolerance is the fraction by which a real knee may differ from the simulated one.
 const kneeTolerance = 0.2
 
+func readCSV(t *testing.T, name string) [][]string {
+	text, err := os.ReadFile(name)
+	require.NoError(t, err)
+	lines, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
+	require.NoError(t, err)
+	return lines
+}
+
+func number(t *testing.T, cell string) float64 {
+	value, err := strconv.ParseFloat(cell, 64)
+	require.NoError(t, err)
+	return value
+}
+
 func readRecords(t *testing.T, name string) (records []record) {
-	file, err := os.Open("testdata/" + name)
-	require.NoError(t, err)
-	defer file.Close()
-	lines, err := csv.NewReader(file).ReadAll()
-	require.NoError(t, err)
-	for _, line := range lines {
-		value, err := strconv.ParseFloat(line[4], 64)
-		require.NoError(t, err)
-		records = append(records, record{Name: line[0], Row: line[2], Column: line[3], Value: value})
+	for _, line := range readCSV(t, "testdata/"+name) {
+		records = append(records, record{Name: line[0], Row: line[2], Column: line[3], Value: number(t, line[4])})
 	}
 	return records
 }
@@ -59,12 +67,8 @@ func curveOf(t *testing.T, records []record, name, side string) (c chart.Curve) 
 func kneeOf(t *testing.T, records []record, name, side string) float64 {
 	var served []float64
 	for _, r := range records {
-		if r.Name == name && r.Column == string(Throughput)+" "+side {
-			rate, err := strconv.ParseFloat(r.Row, 64)
-			require.NoError(t, err)
-			if r.Value*clearly < rate {
-				served = append(served, r.Value)
-			}
+		if r.Name == name && r.Column == string(Throughput)+" "+side && r.Value*clearly < number(t, r.Row) {
+			served = append(served, r.Value)
 		}
 	}
 	require.NotEmpty(t, served, "no rate overloads %s, %s", name, side)

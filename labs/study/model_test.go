@@ -7,11 +7,8 @@
 package study
 
 import (
-	"encoding/csv"
 	"fmt"
 	"math"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -27,15 +24,9 @@ import (
 type realFigure struct{ experiment, metric, column string }
 
 func readRealFigures(t *testing.T, name string) map[realFigure]float64 {
-	file, err := os.Open("testdata/" + name)
-	require.NoError(t, err)
-	defer file.Close()
-	lines, err := csv.NewReader(file).ReadAll()
-	require.NoError(t, err)
 	figures := map[realFigure]float64{}
-	for _, line := range lines { // name, row, column, value
-		figures[realFigure{line[0], line[1], line[2]}], err = strconv.ParseFloat(line[3], 64)
-		require.NoError(t, err)
+	for _, line := range readCSV(t, "testdata/"+name) { // name, row, column, value
+		figures[realFigure{line[0], line[1], line[2]}] = number(t, line[3])
 	}
 	return figures
 }

@@ -5,7 +5,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -32,7 +31,7 @@ var referenceStack = stack{"return n", "return A(n)", "return 2 * B(n)"}
 func (s stack) write(t *testing.T) (root string, table []course.Stage) {
 	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")
-	files := overlay.Files{"go.mod": []byte("module example.com/tiny\n\ngo 1.26\n")}
+	files := overlay.Files{}
 	for _, row := range []struct{ id, function, body, check string }{
 		{"9a", "A", s.a, "n.A(1) == 1"},
 		{"9b", "B", s.b, "n.B(1) == 1"},
@@ -49,9 +48,7 @@ func TestIt(t *testing.T) { if !(%s) { t.Fatal("wrong") } }`, row.check)
 			Tests:     []course.Test{{Name: "TestIt", Points: 10}},
 		})
 	}
-	root = t.TempDir()
-	require.NoError(t, files.WriteTo(root))
-	return root, table
+	return tinyModule(t, files).Root, table
 }
 
 func TestFailureNamesTheStageAtFault(t *testing.T) {
@@ -81,14 +78,11 @@ func TestFailureNamesTheStageAtFault(t *testing.T) {
 			t.Parallel()
 			reference, table := referenceStack.write(t)
 			student, _ := c.code.write(t)
-			var out bytes.Buffer
-			r, err := gradeTree(t.Context(), &out,
-				gradeJob{course: reference, student: student, table: table, stages: table[2:]})
-			require.NoError(t, err)
+			r, out := graded(t, gradeJob{course: reference, student: student, table: table, stages: table[2:]})
 			assert.Equal(t, c.blame, r.Stages[0].Tests[0].Blame)
 			assert.Equal(t, c.points, r.Points())
 			assert.False(t, r.Passed())
-			assert.Contains(t, out.String(), c.says)
+			assert.Contains(t, out, c.says)
 		})
 	}
 }
@@ -101,13 +95,10 @@ func TestCompileErrorInAnEarlierStageHidesNoLostPoints(t *testing.T) {
 func TestThree(t *testing.T) { if n.C(3) != 6 { t.Fatal("C(3) is wrong") } }`
 	require.NoError(t, overlay.Files{"labs/tests/9c/three_test.go": []byte(three)}.WriteTo(reference))
 	student, _ := stack{"return x", referenceStack.b, "return min(2*B(n), 4)"}.write(t)
-	var out bytes.Buffer
-	r, err := gradeTree(t.Context(), &out,
-		gradeJob{course: reference, student: student, table: table, stages: table[2:]})
-	require.NoError(t, err)
+	r, out := graded(t, gradeJob{course: reference, student: student, table: table, stages: table[2:]})
 	assert.Equal(t, 10, r.Points())
-	assert.NotContains(t, out.String(), "Your 9c passes")
-	assert.Regexp(t, `TestThree:\n  Another mistake costs your 9c 9 points.\n.*C\(3\) is wrong`, out.String())
+	assert.NotContains(t, out, "Your 9c passes")
+	assert.Regexp(t, `TestThree:\n  Another mistake costs your 9c 9 points.\n.*C\(3\) is wrong`, out)
 }
 
 // options returns the options for grading this code. Each stage has the given tests.

@@ -161,9 +161,7 @@ func TestNoEscapeOfAStudentReachesTheTerminal(t *testing.T) {
 		"a replay":     `package sum; func Of(...int) int { println("replay: ` + escape + `"); return 0 }`,
 		"an import":    `package sum; import _ "` + escape + `"`,
 	} {
-		var terminal strings.Builder
-		_, err := gradeTree(t.Context(), &terminal, sumJob(t, map[string]string{"sum/sum.go": code}))
-		require.NoError(t, err, name)
-		assert.NotRegexp(t, "[\x1b\a]", terminal.String(), name)
+		_, terminal := graded(t, sumJob(t, map[string]string{"sum/sum.go": code}))
+		assert.NotRegexp(t, "[\x1b\a]", terminal, name)
 	}
 }

@@ -52,7 +52,8 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 					"a workspace has no %s, because they contain solutions: run this in a clone of TinyKV",
 					name)
 			}
-			run.cmd, run.root, run.killers = cmd, here.Root, readKillers(here.Root)
+			run.cmd, run.root = cmd, here.Root
+			run.killers = readKillers(here.Root)
 			results, err := run.all(stages)
 			if err != nil {
 				return err

@@ -104,7 +104,8 @@ func printBoard(out io.Writer, lines []report.Line, footer string) error {
 	lines, legend := slices.Clone(lines), ""
 	for i, l := range lines {
 		if l.Note == report.EditedSince {
-			lines[i].Stage, lines[i].Note, legend = l.Stage+"*", "", "* "+report.EditedSince
+			lines[i].Stage, lines[i].Note = l.Stage+"*", ""
+			legend = "* " + report.EditedSince
 		}
 	}
 	err := report.Board(out, lines)

@@ -8,10 +8,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"tinykv/labs/course"
-	"tinykv/labs/internal/overlay"
-	"tinykv/labs/internal/workspace"
 )
 
 func TestCrashedStudyQuotesTheCauseFromItsLog(t *testing.T) {
@@ -27,21 +23,11 @@ func TestCrashedStudyQuotesTheCauseFromItsLog(t *testing.T) {
 }
 
 func TestStudyDoesNotClaimToMeasureEachStageOfTheStudent(t *testing.T) {
-	clone, err := workspace.Find(".")
-	require.NoError(t, err)
-	reference, err := clone.Reference()
-	require.NoError(t, err)
-	files, err := workspace.Files(reference, course.Stages(), workspace.Setup{From: "6b"})
-	require.NoError(t, err)
-	const fileOf4b = "kv/txn/get.go"
-	mine := overlay.Files{fileOf4b: append(files[fileOf4b], "\n// My version.\n"...)}
-	dir := t.TempDir()
-	require.NoError(t, mine.Over(files).WriteTo(dir))
-	here, err := workspace.Find(dir)
-	require.NoError(t, err)
-
+	l := studentWithFiles(t)
+	l.write("4b")
+	l.declare("kv/txn/get.go", "// My version.")
 	var out strings.Builder
-	require.NoError(t, sayWhoseCode(&out, here))
+	require.NoError(t, sayWhoseCode(&out, l.tree()))
 	assert.Contains(t, out.String(), "build uses your code for 4b.")
 	assert.NotContains(t, out.String(), "measures")
 }

@@ -5,6 +5,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
@@ -252,6 +254,21 @@ func TestCompleteProjectLeadsOn(t *testing.T) {
 	assert.Contains(t, endingAfter(t, "3ca", "3c"), "make soak STAGE=all ")
 	assert.Contains(t, endingAfter(t, "2cc", "2cc"), "make read STAGE=6a")
 	assert.Contains(t, endingAfter(t, "4e", "4e"), page)
+}
+
+// onPath puts a script in front of the real command with that name, until the test ends. The
+// script finds the real one in $REAL.
+func onPath(t *testing.T, name, script string) {
+	realCommand, err := exec.LookPath(name)
+	require.NoError(t, err)
+	dir := t.TempDir()
+	writeFile(t, dir, name, fmt.Sprintf("#!/bin/sh\nREAL=%q\n%s", realCommand, script))
+	t.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
+}
+
+func writeFile(t *testing.T, dir, name, text string) {
+	t.Helper()
+	require.NoError(t, overlay.Files{name: []byte(text)}.WriteTo(dir))
 }
 
 func readFile(t *testing.T, name string) string {

@@ -14,20 +14,32 @@ import (
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/workspace"
 )
+
+// beginner returns a student of the real course whose workspace doesn't exist yet.
+func beginner(t *testing.T) *student {
+	clone, err := workspace.Find(".")
+	require.NoError(t, err)
+	reference, err := clone.Reference()
+	require.NoError(t, err)
+	return &student{t: t, clone: clone, reference: reference, dir: filepath.Join(t.TempDir(), "my-tinykv")}
+}
+
+// handedOut holds the files of a new workspace, which take seconds to generate.
+var handedOut overlay.Files
 
 // studentWithFiles writes the files of a workspace for the real course.
 func studentWithFiles(t *testing.T) *student {
 	prerequisite.Long(t, "make proof STAGE=tools")
-	clone, err := workspace.Find(".")
-	require.NoError(t, err)
-	l := &student{t: t, clone: clone.Root, dir: filepath.Join(t.TempDir(), "mine")}
-	l.reference, err = clone.Reference()
-	require.NoError(t, err)
-	files, err := workspace.Files(l.reference, course.Stages(), workspace.Setup{From: "1a"})
-	require.NoError(t, err)
-	require.NoError(t, files.WriteTo(l.dir))
+	l := beginner(t)
+	if handedOut == nil {
+		var err error
+		handedOut, err = workspace.Files(l.reference, course.Stages(), workspace.Setup{From: "1a"})
+		require.NoError(t, err)
+	}
+	require.NoError(t, handedOut.WriteTo(l.dir))
 	return l
 }
 

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -48,10 +50,18 @@ type gradescopeResults struct {
 	Tests  []struct{ Name, Output, Visibility string }
 }
 
+// graded grades a job as labs grade does, and returns the report and the output.
+func graded(t *testing.T, job gradeJob) (*grade.Report, string) {
+	t.Helper()
+	var out strings.Builder
+	r, err := gradeTree(t.Context(), &out, job)
+	require.NoError(t, err, out.String())
+	return r, out.String()
+}
+
 func gradeForGradescope(t *testing.T, job gradeJob) (results gradescopeResults) {
 	t.Helper()
-	_, err := gradeTree(t.Context(), io.Discard, job)
-	require.NoError(t, err)
+	graded(t, job)
 	require.NoError(t, json.Unmarshal([]byte(readFile(t, job.flags.gradescope)), &results))
 	return results
 }
@@ -115,15 +125,9 @@ func TestInterruptedGradeEndsByTheSignal(t *testing.T) {
 // grading runs use.
 func TestGradingTheCourseWarmsTheBuildCache(t *testing.T) {
 	require.Contains(t, readFile(t, "../../instructor/gradescope/setup.sh"), " grade . --stages ")
-	goCommand, err := exec.LookPath("go")
-	require.NoError(t, err)
-	bin := t.TempDir()
-	log := filepath.Join(bin, "log")
-	// Put a wrapper for go first in PATH. It runs go with -x, which logs the commands from the
-	// latest invocation, including each package compiled.
-	script := fmt.Sprintf("#!/bin/sh\nGOFLAGS=-x exec %q \"$@\" 2>%q\n", goCommand, log)
-	require.NoError(t, os.WriteFile(filepath.Join(bin, "go"), []byte(script), 0o755))
-	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+	// With -x, go logs its commands, including each package compiled. The latest invocation counts.
+	log := filepath.Join(t.TempDir(), "log")
+	onPath(t, "go", fmt.Sprintf(`GOFLAGS=-x exec "$REAL" "$@" 2>%q`, log))
 
 	job := sumJob(t, map[string]string{"sum/sum.go": sumRight})
 	// The random constant ensures that this package isn't in the build cache yet.

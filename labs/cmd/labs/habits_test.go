@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"path"
 	"regexp"
 	"strings"
@@ -111,8 +110,7 @@ func TestStudentMayHaveTheHiddenFilesOfMacOS(t *testing.T) {
 	l.succeeds("make status && make submit")
 	job := realJob(t, "2aa")
 	job.student = path.Join(l.dir, "submission.zip")
-	r, err := gradeTree(t.Context(), io.Discard, job)
-	require.NoError(t, err)
+	r, _ := graded(t, job)
 	assert.Equal(t, 100, r.Points())
 	assert.NotContains(t, strings.Join(r.Notices, "\n"), "ignored")
 }

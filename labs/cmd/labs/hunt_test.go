@@ -23,10 +23,7 @@ import (
 var artificial = regexp.MustCompile(`1<<[3-6]\d|\* ?0\b|\+= 0\b|(lock|held)\.StartTS (==|>) 0`)
 
 func TestEachStageHasMistakesToHunt(t *testing.T) {
-	here, err := workspace.Find(".")
-	require.NoError(t, err)
-	reference, err := here.Reference()
-	require.NoError(t, err)
+	reference := beginner(t).reference
 	for _, s := range course.Stages() {
 		mistakes, err := mutant.Huntable(reference, s)
 		require.NoError(t, err)

@@ -5,7 +5,6 @@ package main
 import (
 	"archive/zip"
 	"encoding/json"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -37,8 +36,7 @@ func realJob(t *testing.T, stages ...string) gradeJob {
 func TestSubmissionsFromEarlierReleasesKeepTheirPoints(t *testing.T) {
 	job := realJob(t, "2aa")
 	for _, job.student = range []string{firstSubmission, "testdata/submission-c0a22a3f.zip"} {
-		r, err := gradeTree(t.Context(), io.Discard, job)
-		require.NoError(t, err)
+		r, _ := graded(t, job)
 		assert.Equal(t, 100, r.Points(), job.student)
 	}
 }
@@ -58,8 +56,7 @@ func TestSubmissionFromTheFirstReleaseGetsTodaysProvidedCode(t *testing.T) {
 		handin.ManifestFile: []byte(`{"from": "1a", "changed": ["` + file + `"]}`),
 		"changes/" + file:   append(handedOut, "\nvar _ = Prewritten{}.unseen\n"...),
 	}.WriteTo(job.student))
-	r, err := gradeTree(t.Context(), io.Discard, job)
-	require.NoError(t, err)
+	r, _ := graded(t, job)
 	assert.Empty(t, r.Stages[0].BuildError)
 }
 

@@ -8,15 +8,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"flag"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"tinykv/labs/course"
-	"tinykv/labs/internal/workspace"
 )
 
 var climbs = flag.Bool("ladder", false, "measure a student's ladder and own optimization in new workspaces")
@@ -49,23 +45,16 @@ func studyFigures(t *testing.T, args ...string) map[figure]float64 {
 	return figures
 }
 
-// enterStudyWorkspace creates a workspace, changes into it and returns its path.
-func enterStudyWorkspace(t *testing.T) string {
+// enterStudyWorkspace is like enterWorkspace, for the tests that build studies.
+func enterStudyWorkspace(t *testing.T) *student {
 	if !*climbs {
 		t.Skip("long: make stress NAME=study")
 	}
-	clone, err := workspace.Find(".")
-	require.NoError(t, err)
-	dir := filepath.Join(t.TempDir(), "mine")
-	require.NoError(t, clone.Create(t.Context(), dir, workspace.Setup{From: "1a"}, t.Logf))
-	t.Chdir(dir)
-	return dir
+	return enterWorkspace(t)
 }
 
 func TestLadderRisesWithTheStudentsWork(t *testing.T) {
-	dir := enterStudyWorkspace(t)
-	here, err := workspace.Find(".")
-	require.NoError(t, err)
+	l := enterStudyWorkspace(t)
 
 	const puts, gets = "ladder of puts in one rack", "ladder of gets in one rack"
 	before := measureLadder(t)
@@ -75,10 +64,8 @@ func TestLadderRisesWithTheStudentsWork(t *testing.T) {
 		{"5c", gets, "+ follower-reads*"},
 		{"5d", puts, "+ async-apply*"},
 	} {
-		s, _ := course.ByID(step.stage)
-		solution, err := here.Solution(s)
-		require.NoError(t, err)
-		require.NoError(t, solution.WriteTo(dir))
+		s := l.stage(step.stage)
+		l.write(s.ID)
 		after := measureLadder(t)
 
 		yours := figure{step.ladder, step.rung, "ops/s yours"}
@@ -97,8 +84,7 @@ func TestLadderRisesWithTheStudentsWork(t *testing.T) {
 }
 
 func TestLadderKeepsPrintsOutOfItsResults(t *testing.T) {
-	dir := enterStudyWorkspace(t)
-	l := &student{t: t, dir: dir}
+	l := enterStudyWorkspace(t)
 	l.succeeds("echo y | make solution STAGE=2aa")
 	l.edit("raft/election.go", `package raft\n`, `${0}import (stdfmt "fmt"; "log"; "os")`)
 	l.prepend("raft/election.go", "handleVote",

@@ -5,7 +5,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -15,7 +14,6 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
-	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
@@ -25,23 +23,15 @@ const buildMark = "\n[a build of]"
 // logged runs some stages, and returns the output. Where a build began, it has buildMark and the
 // module's packages in that build.
 func logged(t *testing.T, here *workspace.Tree, run string, stages ...course.Stage) string {
-	realGo, err := exec.LookPath("go")
-	require.NoError(t, err)
-	dir := t.TempDir()
-	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(filepath.Join(t.TempDir(), "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	require.NoError(t, err)
 	defer log.Close()
-	script := fmt.Appendf(nil, `#!/bin/sh
-verb=$1; shift
-%q "$verb" -debug-actiongraph=%[2]q.json "$@"; status=$?
-printf '%s %%s\n' "$(sed -n 's/.*"Package": "\(.*\)",/\1/p' %[2]q.json | sort -u | tr '\n' ' ')" >> %[2]q
+	defer t.Setenv("PATH", os.Getenv("PATH"))
+	onPath(t, "go", fmt.Sprintf(`verb=$1; shift
+"$REAL" "$verb" -debug-actiongraph=%[1]q.json "$@"; status=$?
+printf '%s %%s\n' "$(sed -n 's/.*"Package": "\(.*\)",/\1/p' %[1]q.json | sort -u | tr '\n' ' ')" >> %[1]q
 exit $status
-`, realGo, log.Name(), buildMark)
-	require.NoError(t, overlay.Files{"go": script}.WriteTo(dir))
-
-	path := os.Getenv("PATH")
-	t.Setenv("PATH", dir+string(filepath.ListSeparator)+path)
-	defer t.Setenv("PATH", path)
+`, log.Name(), buildMark))
 	_, err = runStages(t.Context(), log, here, runFlags{run: run}, grade.Options{Stages: stages})
 	require.NoError(t, err)
 	return readFile(t, log.Name())
@@ -93,9 +83,7 @@ func TestFirstFailureIsShownBeforeTheSecondBuild(t *testing.T) {
 
 func TestSelectedTestCompilesNoHarnessThatItDoesNotUse(t *testing.T) {
 	l := enterWorkspace(t)
-	here, err := workspace.Find(".")
-	require.NoError(t, err)
-	output := logged(t, here, "TestLeaseEndsBeforeSplitIsSent", l.stage("3bb"))
+	output := logged(t, l.tree(), "TestLeaseEndsBeforeSplitIsSent", l.stage("3bb"))
 	assert.Contains(t, output, "/storetest ")
 	assert.NotContains(t, output, "/kv/sim ")
 	assert.NotContains(t, output, "/storemodel ")

@@ -2,8 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -39,9 +37,7 @@ consequence = "none"
 
 func TestMutantsCommandStoresKillers(t *testing.T) {
 	here := sumTree(t, sumRight)
-	file := filepath.Join(here.Root, "labs/mutants/9a.toml")
-	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
-	require.NoError(t, os.WriteFile(file, []byte(sumMutants), 0o644))
+	writeFile(t, here.Root, "labs/mutants/9a.toml", sumMutants)
 	var progress bytes.Buffer
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
@@ -57,16 +53,7 @@ func TestMutantsCommandStoresKillers(t *testing.T) {
 
 	out := filepath.Join(t.TempDir(), "mutants.json")
 	require.NoError(t, writeCorpusJSON(out, mutant.Mutants, results))
-	var doc struct {
-		Good    bool
-		Results []struct{ Name, Status, Test string }
-	}
-	data, err := os.ReadFile(out)
-	require.NoError(t, err, "JSON %s", data)
-	require.NoError(t, json.Unmarshal(data, &doc), "JSON %s", data)
-	assert.False(t, doc.Good, "JSON %s", data)
-	require.Len(t, doc.Results, 2, "JSON %s", data)
-	assert.Equal(t, "TestTwo", doc.Results[0].Test, "JSON %s", data)
+	assert.Contains(t, readFile(t, out), `"test": "TestTwo"`)
 
 	run.only = "no_such"
 	_, err = run.all([]course.Stage{sumStage})

@@ -5,7 +5,6 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -28,18 +27,16 @@ func applyDiff(t *testing.T, file, diff string) {
 			after += line[1:]
 		}
 	}
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	require.Equal(t, 1, strings.Count(string(text), before), "%s must have:\n%s", file, before)
-	require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(text), before, after, 1)), 0o644))
+	text := readFile(t, file)
+	require.Equal(t, 1, strings.Count(text, before), "%s must have:\n%s", file, before)
+	writeFile(t, ".", file, strings.Replace(text, before, after, 1))
 }
 
 func TestOwnOptimizationOfTheGuideSavesMessages(t *testing.T) {
-	page, err := os.ReadFile("../../../doc/optimizations/your-own.md")
-	require.NoError(t, err)
+	page := readFile(t, "../../../doc/optimizations/your-own.md")
 	enterStudyWorkspace(t)
 	var file string
-	for _, match := range fileOrDiff.FindAllStringSubmatch(string(page), -1) {
+	for _, match := range fileOrDiff.FindAllStringSubmatch(page, -1) {
 		if match[1] != "" {
 			file = match[1]
 		} else {

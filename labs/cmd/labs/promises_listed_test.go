@@ -19,7 +19,6 @@ import (
 	"tinykv/internal/prerequisite"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/handin"
-	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/report"
 )
 
@@ -42,9 +41,7 @@ func tinyWorkspace(t *testing.T, finished int) *generatedCase {
 }
 
 // save writes a file exactly as given.
-func (c *generatedCase) save(file, text string) {
-	require.NoError(c.t, overlay.Files{file: []byte(text)}.WriteTo(c.dir))
-}
+func (c *generatedCase) save(file, text string) { writeFile(c.t, c.dir, file, text) }
 
 func TestScratchCopyOfAHuntIsNotSubmitted(t *testing.T) {
 	c := tinyWorkspace(t, 1)
@@ -127,8 +124,7 @@ func TestInterruptedSearchKeepsTheRecordedPoints(t *testing.T) {
 func TestRunWithTheRaceDetectorIsNotRecorded(t *testing.T) {
 	c := tinyWorkspace(t, 1)
 	c.save("kv/calc/add.go", "package calc\nfunc Add(") // the build ends before it needs a C compiler
-	_, err := runStages(t.Context(), io.Discard, c.open(c.dir), runFlags{race: true}, grade.Options{Stages: c.stages})
-	require.NoError(t, err)
+	runIn(t, c.open(c.dir), runFlags{race: true}, c.stages...)
 	assert.NoFileExists(t, filepath.Join(c.dir, report.LastFile))
 }
 
@@ -181,12 +177,10 @@ func TestOnlyARunOfSelectedTestsUsesChangesThatDoNotCount(t *testing.T) {
 	c.save("kv/calc/add.go", strings.Replace(c.read("kv/calc/add.go"), "package calc\n",
 		"package calc\nimport _ \"example.com/tiny/labs/mine\"\n", 1))
 	for run, passes := range map[string]bool{"": false, "TestFirst": true} {
-		var out strings.Builder
-		r, err := runStages(t.Context(), &out, c.open(c.dir), runFlags{run: run}, grade.Options{Stages: c.stages})
-		require.NoError(t, err)
-		assert.Equal(t, passes, r.Passed(), out.String())
-		assert.Equal(t, !passes, strings.Contains(out.String(), "labs/mine/mine.go"), out.String())
-		assert.Equal(t, passes, strings.Contains(out.String(), "make status ignores this run"), out.String())
+		r, out := runIn(t, c.open(c.dir), runFlags{run: run}, c.stages...)
+		assert.Equal(t, passes, r.Passed(), out)
+		assert.Equal(t, !passes, strings.Contains(out, "labs/mine/mine.go"), out)
+		assert.Equal(t, passes, strings.Contains(out, "make status ignores this run"), out)
 		last, err := report.ReadLast(c.dir)
 		require.NoError(t, err)
 		assert.Zero(t, last.Tests[c.stages[0].ID]["TestFirst"].Points, "make status shows what a grader gives")

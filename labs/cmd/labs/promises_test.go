@@ -14,13 +14,11 @@ package main
 
 import (
 	"archive/zip"
-	"bytes"
 	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -90,11 +88,7 @@ func TestStudentKeepsPointsInGeneratedCases(t *testing.T) {
 		if !*asStudent {
 			t.Skip("takes minutes: make stress NAME=student")
 		}
-		clone, err := workspace.Find(".")
-		require.NoError(t, err)
-		reference, err := clone.Reference()
-		require.NoError(t, err)
-		runCases(t, "real", reference, course.Stages(), (*caseCount+9)/10)
+		runCases(t, "real", beginner(t).reference, course.Stages(), (*caseCount+9)/10)
 	})
 }
 
@@ -121,13 +115,8 @@ func runCases(t *testing.T, name string, reference overlay.Files, table []course
 // reuseBinaries keeps the go command from linking a program twice. The commands in a case mostly
 // build the same programs, and linking takes most of the time.
 func reuseBinaries(t *testing.T) {
-	realGo, err := exec.LookPath("go")
-	require.NoError(t, err)
-	dir := t.TempDir()
-	require.NoError(t, overlay.Files{"go": []byte(readFile(t, "testdata/reuse_binaries.sh"))}.WriteTo(dir))
-	t.Setenv("REAL_GO", realGo)
-	t.Setenv("BINARIES", dir)
-	t.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	t.Setenv("BINARIES", t.TempDir())
+	onPath(t, "go", readFile(t, "testdata/reuse_binaries.sh"))
 }
 
 // generatedCase is one student's workspace, together with a model of what they have done.
@@ -240,7 +229,7 @@ func (c *generatedCase) promisedPoints() map[string]int {
 }
 
 // pointsIn returns each stage's points. If the run and the case both fail, it logs the output.
-func (c *generatedCase) pointsIn(r *grade.Report, output *bytes.Buffer) map[string]int {
+func (c *generatedCase) pointsIn(r *grade.Report, output string) map[string]int {
 	points := map[string]int{}
 	for _, s := range r.Stages {
 		points[s.Stage.ID] = s.Points()
@@ -255,10 +244,7 @@ func (c *generatedCase) pointsIn(r *grade.Report, output *bytes.Buffer) map[stri
 
 // project runs the graded stages as make project does, and returns their points.
 func (c *generatedCase) project() map[string]int {
-	var output bytes.Buffer
-	r, err := runStages(c.t.Context(), &output, c.open(c.dir), runFlags{}, grade.Options{Stages: c.graded()})
-	require.NoError(c.t, err)
-	return c.pointsIn(r, &output)
+	return c.pointsIn(runIn(c.t, c.open(c.dir), runFlags{}, c.graded()...))
 }
 
 // status returns the lines that make status shows for the graded stages.
@@ -283,12 +269,9 @@ func (c *generatedCase) assertStatus(status map[string]report.Line, points map[s
 
 // grade grades a submission as labs grade does, and returns the graded stages' points.
 func (c *generatedCase) grade(submission string) map[string]int {
-	var output bytes.Buffer
-	r, err := gradeTree(c.t.Context(), &output,
-		gradeJob{course: c.clone, student: submission, table: c.table, stages: c.graded()})
-	require.NoError(c.t, err)
+	r, output := graded(c.t, gradeJob{course: c.clone, student: submission, table: c.table, stages: c.graded()})
 	assert.NotContains(c.t, r.Notices, grade.OtherVersion)
-	return c.pointsIn(r, &output)
+	return c.pointsIn(r, output)
 }
 
 // gradeClass grades the workspace as the only one in a class, and returns the points in the table.

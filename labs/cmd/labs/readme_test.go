@@ -9,10 +9,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"tinykv/labs/course"
-	"tinykv/labs/internal/grade"
-	"tinykv/labs/internal/workspace"
 )
 
 // The README may wrap lines differently, and it marks omissions with "…".
@@ -24,14 +20,9 @@ func TestReadmeShowsARealReport(t *testing.T) {
 
 	l := enterWorkspace(t)
 	l.write("2ab", l.mistake("2ab", "earlier_terms_are_counted")...)
-	here, err := workspace.Find(".")
-	require.NoError(t, err)
-	var printed strings.Builder
-	opts := grade.Options{Stages: []course.Stage{l.stage("2ab")}}
-	_, err = runStages(t.Context(), &printed, here, runFlags{run: test}, opts)
-	require.NoError(t, err)
+	_, printed := runIn(t, l.tree(), runFlags{run: test}, l.stage("2ab"))
 
 	pattern := regexp.QuoteMeta(strings.Join(strings.Fields(shown), " "))
 	pattern = strings.ReplaceAll(pattern, "…", ".*")
-	assert.Regexp(t, pattern, strings.Join(strings.Fields(printed.String()), " "))
+	assert.Regexp(t, pattern, strings.Join(strings.Fields(printed), " "))
 }

@@ -64,25 +64,33 @@ func TestNothing(*testing.T) {}
 `
 )
 
+// tinyModule returns a new module with some files.
+func tinyModule(t *testing.T, files overlay.Files) *workspace.Tree {
+	root := t.TempDir()
+	writeFile(t, root, "go.mod", "module example.com/tiny\n\ngo 1.26\n")
+	require.NoError(t, files.WriteTo(root))
+	return &workspace.Tree{Root: root}
+}
+
 // sumTree returns a new module with sumStage's tests and with source as its sum package.
 func sumTree(t *testing.T, source string) *workspace.Tree {
-	t.Helper()
 	prerequisite.Long(t, "make proof STAGE=tools")
-	root := t.TempDir()
-	err := overlay.Files{
-		"go.mod": []byte("module example.com/tiny\n\ngo 1.26\n"), "sum/sum.go": []byte(source),
-		"labs/tests/9a/sum_test.go": []byte(sumTests),
-	}.WriteTo(root)
-	require.NoError(t, err)
-	return &workspace.Tree{Root: root}
+	return tinyModule(t, overlay.Files{"sum/sum.go": []byte(source), "labs/tests/9a/sum_test.go": []byte(sumTests)})
+}
+
+// runIn runs some stages as make project does, and returns the report and the output.
+func runIn(t *testing.T, here *workspace.Tree, f runFlags, stages ...course.Stage) (*grade.Report, string) {
+	t.Helper()
+	var out strings.Builder
+	r, err := runStages(t.Context(), &out, here, f, grade.Options{Stages: stages})
+	require.NoError(t, err, out.String())
+	return r, out.String()
 }
 
 func TestRunStoresItsResults(t *testing.T) {
 	here := sumTree(t, sumWrong)
 	f := runFlags{jobs: 2, json: filepath.Join(t.TempDir(), "report.json")}
-	var out bytes.Buffer
-	r, err := runStages(t.Context(), &out, here, f, grade.Options{Stages: []course.Stage{sumStage}})
-	require.NoError(t, err)
+	r, _ := runIn(t, here, f, sumStage)
 	assert.Equal(t, 3, r.Points())
 	assert.False(t, r.Passed())
 	last, err := report.ReadLast(here.Root)
@@ -98,10 +106,8 @@ func TestRunStoresItsResults(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(here.Root, "sum/sum.go"), []byte(sumRight), 0o644))
 	lines = last.Lines([]course.Stage{sumStage}, fingerprints(here))
 	assert.Equal(t, "edited since", lines[0].Note)
-	r, err = runStages(t.Context(), &out, here, runFlags{jobs: 2},
-		grade.Options{Stages: []course.Stage{sumStage}})
-	require.NoError(t, err, out.String())
-	require.True(t, r.Passed(), out.String())
+	r, out := runIn(t, here, runFlags{}, sumStage)
+	require.True(t, r.Passed(), out)
 	assert.NoFileExists(t, output)
 }
 
@@ -112,11 +118,8 @@ func TestRunOfOneTestShowsWhatTheCodePrints(t *testing.T) {
 		{"TestNone", "| adding 0\n"}, // it passes
 		{"", "to see what your code printed: make project9a RUN=TestTwo"},
 	} {
-		var out bytes.Buffer
-		opts := grade.Options{Stages: []course.Stage{sumStage}}
-		_, err := runStages(t.Context(), &out, here, runFlags{run: c.run}, opts)
-		require.NoError(t, err)
-		assert.Contains(t, out.String(), c.want)
+		_, out := runIn(t, here, runFlags{run: c.run}, sumStage)
+		assert.Contains(t, out, c.want)
 	}
 }
 
@@ -126,10 +129,7 @@ func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 	here := clusterTree(t, "17")
 	stages := []course.Stage{seededStage}
 	pointsWith := func(seed uint64) int {
-		var out bytes.Buffer
-		r, err := runStages(t.Context(), &out, here, runFlags{jobs: 1, run: "TestClusters", seed: seed},
-			grade.Options{Stages: stages})
-		require.NoError(t, err, out.String())
+		r, _ := runIn(t, here, runFlags{jobs: 1, run: "TestClusters", seed: seed}, stages...)
 		return r.Points()
 	}
 	assert.Equal(t, 0, pointsWith(17))

@@ -81,15 +81,10 @@ func TestClusters(t *testing.T) {
 // clusterTree returns a new module containing seededTests. bad is the source text for cluster.Bad,
 // the failing seed. With "0" no seed fails, and with "x" the module doesn't compile.
 func clusterTree(t *testing.T, bad string) *workspace.Tree {
-	t.Helper()
-	root := t.TempDir()
-	err := overlay.Files{
-		"go.mod":                        []byte("module example.com/tiny\n\ngo 1.26\n"),
+	return tinyModule(t, overlay.Files{
 		"cluster/cluster.go":            []byte("package cluster\n\nvar Bad uint64 = " + bad + "\n"),
 		"labs/tests/9a/cluster_test.go": []byte(seededTests),
-	}.WriteTo(root)
-	require.NoError(t, err)
-	return &workspace.Tree{Root: root}
+	})
 }
 
 // A soak of 60 seeds finds that seed 17 fails and saves the failure. The test replays it, first on
@@ -182,8 +177,7 @@ func TestSoakedStagesShareTheTime(t *testing.T) {
 	plain.Tests = seededStage.Tests[:1]
 	broken.ID = "9c"
 	broken.TestDir = "labs/tests/9c"
-	source := overlay.Files{"labs/tests/9c/broken_test.go": []byte("package stage9c_test\n\nvar x int = \"x\"\n")}
-	require.NoError(t, source.WriteTo(here.Root))
+	writeFile(t, here.Root, "labs/tests/9c/broken_test.go", "package stage9c_test\n\nvar x int = \"x\"\n")
 	second := seededStage
 	second.ID, second.Title = "9d", "Another cluster"
 	stages := []course.Stage{broken, seededStage, plain, second}

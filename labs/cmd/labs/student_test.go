@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -31,11 +30,12 @@ var asStudent = flag.Bool("student", false, "run the tests that take the real co
 
 // student has a workspace and solves its stages using variants.
 type student struct {
-	t          *testing.T
-	clone, dir string
-	reference  overlay.Files
-	module     *typecheck.Module
-	edits      []overlay.Edit // turn the reference into the student's solutions
+	t         *testing.T
+	clone     *workspace.Tree
+	dir       string
+	reference overlay.Files
+	module    *typecheck.Module
+	edits     []overlay.Edit // turn the reference into the student's solutions
 }
 
 func newStudent(t *testing.T, from string) *student {
@@ -43,15 +43,19 @@ func newStudent(t *testing.T, from string) *student {
 	if !*asStudent {
 		t.Skip("takes minutes: make stress NAME=student")
 	}
-	clone, err := workspace.Find(".")
-	require.NoError(t, err)
-	l := &student{t: t, clone: clone.Root, dir: filepath.Join(t.TempDir(), "my-tinykv")}
-	require.NoError(t, clone.Create(t.Context(), l.dir, workspace.Setup{From: from}, func(string, ...any) {}))
-	l.reference, err = clone.Reference()
-	require.NoError(t, err)
-	l.module, err = typecheck.Load(t.Context(), clone.Root, l.reference)
+	l := beginner(t)
+	require.NoError(t, l.clone.Create(t.Context(), l.dir, workspace.Setup{From: from}, func(string, ...any) {}))
+	var err error
+	l.module, err = typecheck.Load(t.Context(), l.clone.Root, l.reference)
 	require.NoError(t, err)
 	return l
+}
+
+// tree returns the workspace as a new command would see it.
+func (l *student) tree() *workspace.Tree {
+	here, err := workspace.Find(l.dir)
+	require.NoError(l.t, err)
+	return here
 }
 
 // run runs a shell command line in the workspace.
@@ -102,7 +106,7 @@ func (l *student) write(id string, edits ...overlay.Edit) {
 // the student has written so far.
 func (l *student) solve(s course.Stage) {
 	l.t.Helper()
-	variants, err := mutant.Load(l.clone, mutant.Variants, s)
+	variants, err := mutant.Load(l.clone.Root, mutant.Variants, s)
 	require.NoError(l.t, err)
 	// The largest variants go first, because they differ most from the reference.
 	size := func(v mutant.Entry) int { return len(fmt.Sprint(v.Edits)) }
@@ -127,7 +131,7 @@ func (l *student) solve(s course.Stage) {
 func (l *student) mistake(id, name string) []overlay.Edit {
 	l.t.Helper()
 	for _, kind := range []mutant.Kind{mutant.Mutants, mutant.Variants} {
-		entries, err := mutant.Load(l.clone, kind, l.stage(id))
+		entries, err := mutant.Load(l.clone.Root, kind, l.stage(id))
 		require.NoError(l.t, err)
 		if i := slices.IndexFunc(entries, func(e mutant.Entry) bool { return e.Name == name }); i >= 0 {
 			return entries[i].Edits
@@ -256,10 +260,8 @@ func (l *student) drawPrograms(id string, n int) (programs []mutant.Entry) {
 // assertCounterexample grades a program. No test may time out, and each failing seeded test must
 // show its seed and its steps.
 func (l *student) assertCounterexample(id, name, selection string) {
-	here, err := workspace.Find(l.dir)
-	require.NoError(l.t, err)
 	s := l.stage(id)
-	r, err := runStages(l.t.Context(), io.Discard, here, runFlags{},
+	r, err := runStages(l.t.Context(), io.Discard, l.tree(), runFlags{},
 		grade.Options{Stages: []course.Stage{s}, Env: []string{selection}})
 	require.NoError(l.t, err)
 	seeded := 0

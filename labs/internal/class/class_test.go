@@ -83,6 +83,7 @@ func TestClassThatWasCutShortIsNotGraded(t *testing.T) {
 	assert.False(t, complete)
 	assert.Regexp(t, `(?s)Graded: 1 of 2.*Cut short by the time limit \(1\): a\n`, terminal)
 	assert.Contains(t, string(out["a/feedback.txt"]), "time limit")
+	assert.NotContains(t, string(out["a/feedback.txt"]), "in your workspace", "the tests there may give other points")
 	_, terminal, _ = run(t, opts)
 	assert.Contains(t, terminal, "To grade: 1.")
 }

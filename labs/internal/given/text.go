@@ -104,8 +104,9 @@ func (s selection) shortened(spec *ast.TypeSpec, fields *ast.FieldList, whole st
 	var lines []string
 	shownIn := "" // the stage whose page shows the omitted fields
 	for _, field := range usable {
-		name := gofile.FieldNames(field)[0].Name
-		isNeeded := slices.ContainsFunc(gofile.FieldNames(field), func(id *ast.Ident) bool { return s.needs(top, id.Name) })
+		names := gofile.FieldNames(field)
+		name := names[0].Name
+		isNeeded := slices.ContainsFunc(names, func(id *ast.Ident) bool { return s.needs(top, id.Name) })
 		isEmbedded := field.Names == nil
 		earlier := s.earlierStage(top, name)
 		switch {

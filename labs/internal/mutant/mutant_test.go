@@ -129,35 +129,26 @@ func TestFailureMustCiteTheEntrysRule(t *testing.T) {
 	assert.Contains(t, results[1].Message, "TestNone must fail and cite INV-9a.1")
 }
 
-// The mutant fails both tests. The second test runs only with Options.All.
-func TestAllRunsEveryTest(t *testing.T) {
-	root := layOut(t)
-	entries := []mutant.Entry{{Kind: mutant.Mutants, Stage: "9a", Name: "wrong", Bug: "b", Consequence: "c",
-		Edits: []overlay.Edit{
-			{File: "largest/largest.go", Old: "return largest", New: "return largest + 1"}}}}
-	for _, all := range []bool{false, true} {
-		results, err := mutant.Run(t.Context(), mutant.Options{Root: root, Stage: stage, Entries: entries, All: all})
-		require.NoError(t, err)
-		r := results[0]
-		assert.Equal(t, mutant.Killed, r.Status)
-		assert.Equal(t, "TestSome", r.Test)
-		secondTestFailed := len(r.Others) == 1
-		assert.Equal(t, all, secondTestFailed)
-		everyTestKilled := len(mutant.UnusedTests(stage, results)) == 0
-		assert.Equal(t, all, everyTestKilled)
-	}
-}
-
 // The mutant fails both tests, so the result names the test that ran first.
-func TestLastKillerRunsFirst(t *testing.T) {
-	root := layOut(t)
-	entries := []mutant.Entry{{Kind: mutant.Mutants, Stage: "9a", Name: "wrong", Bug: "b", Consequence: "c",
-		Edits: []overlay.Edit{
-			{File: "largest/largest.go", Old: "return largest", New: "return largest + 1"}}}}
-	results, err := mutant.Run(t.Context(), mutant.Options{Root: root, Stage: stage, Entries: entries,
-		LastKill: func(mutant.Entry) string { return "TestNone" }})
-	require.NoError(t, err)
-	assert.Equal(t, "TestNone", results[0].Test)
+func TestOptionsSelectTheTestsAndTheirOrder(t *testing.T) {
+	entries := []mutant.Entry{{Kind: mutant.Mutants, Edits: []overlay.Edit{
+		{File: "largest/largest.go", Old: "return largest", New: "return largest + 1"},
+	}}}
+	for _, c := range []struct {
+		opts   mutant.Options
+		failed []string
+	}{
+		{mutant.Options{}, []string{"TestSome"}},
+		{mutant.Options{All: true}, []string{"TestSome", "TestNone"}},
+		{mutant.Options{LastKill: func(mutant.Entry) string { return "TestNone" }}, []string{"TestNone"}},
+	} {
+		c.opts.Root, c.opts.Stage = layOut(t), stage
+		c.opts.Entries = entries
+		results, err := mutant.Run(t.Context(), c.opts)
+		require.NoError(t, err)
+		assert.Equal(t, c.failed, append([]string{results[0].Test}, results[0].Others...))
+		assert.Len(t, mutant.UnusedTests(stage, results), len(stage.Tests)-len(c.failed))
+	}
 }
 
 // odd is a file of functions whose calls are hard to forward to a mutant's copy: they have unnamed,
@@ -232,9 +223,7 @@ func TestLoadReportsMistakes(t *testing.T) {
 		"no toml":        {"[[mutant", "labs/mutants/9a.toml"},
 	} {
 		root := t.TempDir()
-		file := filepath.Join(root, "labs", "mutants", "9a.toml")
-		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
-		require.NoError(t, os.WriteFile(file, []byte(c.text), 0o644))
+		require.NoError(t, overlay.Files{"labs/mutants/9a.toml": []byte(c.text)}.WriteTo(root))
 		_, err := mutant.Load(root, mutant.Mutants, stage)
 		if c.want == "" {
 			assert.NoError(t, err, name)

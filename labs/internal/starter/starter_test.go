@@ -5,9 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -245,30 +243,25 @@ func TestOutlineNeedsCodeThatParses(t *testing.T) {
 	assert.ErrorContains(t, err, "a/one.go:2")
 }
 
-// complete returns the files that come from the reference while a stage is being tested.
-func complete(student, reference overlay.Files, table []course.Stage, stage string) overlay.Files {
-	files := overlay.Files{}
+// supplied returns the IDs of the stages that come from the reference while a stage is tested.
+func supplied(student overlay.Files, table []course.Stage, stage string) (ids []string) {
 	for _, s := range Supplied(student, table, stage) {
-		for _, name := range s.Files() {
-			files[name] = reference[name]
-		}
+		ids = append(ids, s.ID)
 	}
-	maps.DeleteFunc(files, func(name string, text []byte) bool { return slices.Equal(text, student[name]) })
-	return files
+	return ids
 }
 
 func TestReferenceSuppliesLaterAndUnimplementedStages(t *testing.T) {
 	table := []course.Stage{stage1, stage2, stage3}
 	starter, err := Stubs(reference, table...)
 	require.NoError(t, err)
-	// The student has implemented only 1b. Each assertion lists the files taken from the reference.
+	// The student has implemented only 1b. Each assertion lists the supplied stages.
 	mine := overlay.Files{"a/two.go": []byte("package a\n\nfunc Two() int { return 1 + 1 }\n")}.Over(starter)
 
-	assert.Equal(t, []string{"a/three.go", "a/two.go"}, complete(mine, reference, table, "1a").Paths())
-	assert.Equal(t, []string{"a/one.go", "a/three.go"}, complete(mine, reference, table, "1b").Paths())
-	assert.Equal(t, []string{"a/one.go"}, complete(mine, reference, table, "1c").Paths(), "a student's stage stays")
-	assert.Equal(t, []string{"a/one.go", "a/three.go"}, complete(mine, reference, table, "").Paths(), "the program")
-	assert.Empty(t, complete(reference, reference, table, "1a"))
+	assert.Equal(t, []string{"1b", "1c"}, supplied(mine, table, "1a"))
+	assert.Equal(t, []string{"1a", "1c"}, supplied(mine, table, "1b"))
+	assert.Equal(t, []string{"1a"}, supplied(mine, table, "1c"), "a student's stage stays")
+	assert.Equal(t, []string{"1a", "1c"}, supplied(mine, table, ""), "the program")
 }
 
 // optimization turns a stage into an optimization in which each function has the given slow body.
@@ -302,11 +295,10 @@ func TestOptimizationIsTheStudentsAfterOneChange(t *testing.T) {
 	table := []course.Stage{optimization(both, "return 0"), optimization(stage3, "")}
 	mine, err := Stubs(reference, table...)
 	require.NoError(t, err)
-	assert.Len(t, complete(mine, reference, table, ""), 3) // all files come from the reference
+	assert.Equal(t, []string{"1a", "1c"}, supplied(mine, table, ""))
 
 	// The student edits one of 1a's two functions, so both of its files now count as the student's.
 	mine["a/two.go"] = []byte(strings.Replace(string(mine["a/two.go"]), "return 0", "return 0 + 2", 1))
-	assert.Equal(t, []string{"a/three.go"}, complete(mine, reference, table, "").Paths())
-	assert.Equal(t, []string{"a/one.go", "a/two.go"}, complete(mine, reference, table, "1c").Paths(),
-		"another stage is tested")
+	assert.Equal(t, []string{"1c"}, supplied(mine, table, ""))
+	assert.Equal(t, []string{"1a"}, supplied(mine, table, "1c"), "another stage is tested")
 }

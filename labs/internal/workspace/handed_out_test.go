@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -22,11 +23,18 @@ import (
 	"tinykv/labs/internal/translation"
 )
 
+// handedOut generates the files only once, because that takes seconds.
+var handedOut = sync.OnceValues(func() (overlay.Files, error) {
+	reference, err := tracked("../../..")
+	if err != nil {
+		return nil, err
+	}
+	return Files(reference, course.Stages(), Setup{From: "1a"})
+})
+
 func realWorkspace(t *testing.T) overlay.Files {
 	prerequisite.Long(t, "make proof STAGE=tools")
-	reference, err := tracked("../../..")
-	require.NoError(t, err)
-	files, err := Files(reference, course.Stages(), Setup{From: "1a"})
+	files, err := handedOut()
 	require.NoError(t, err)
 	return files
 }
