@@ -224,10 +224,15 @@ func (b *batchSession) assign(task func()) {
 	}()
 }
 
-// run executes one request on s and queues its response. It doesn't wait for room in the queue,
-// because its caller may hold a snapshot, and the client may never read.
+// run executes one request on s and queues its response.
 func (b *batchSession) run(s *Server, p pendingRequest) {
 	resp, held := s.dispatch(p.limit.ctx, p.command)
+	b.respond(p, resp, held)
+}
+
+// respond ends a request. It doesn't wait for room in the queue of responses, because its caller
+// may hold a snapshot, and the client may never read.
+func (b *batchSession) respond(p pendingRequest, resp *batchResponse, held *reservation) {
 	p.limit.release()
 	if resp == nil {
 		<-b.inFlight

@@ -21,6 +21,10 @@ import (
 // little, and a full batch must stay far below the size limit of a log entry.
 const maxBatchedPutBytes = 4 << 10
 
+// errRunAlone ends a put's first attempt, whose shared write has failed and had no effect. The put
+// then runs on its own, so that it gets its own error, within its own deadline.
+var errRunAlone = errors.New("the shared write has failed")
+
 // readyForSharedWrite reports whether a request is a small put that wouldn't keep others waiting
 // for its latch.
 func (s *Server) readyForSharedWrite(req *batchRequest) bool {
@@ -62,28 +66,33 @@ type sharedWrite struct {
 // runRest runs the puts that haven't started.
 func (w *sharedWrite) runRest() {
 	for p := range w.job.unstarted {
-		w.job.session.run(&w.job.server, p)
+		resp, held := w.job.server.dispatch(p.limit.ctx, p.command)
+		if w.err == errRunAlone {
+			w.job.session.startAlone(p)
+		} else {
+			w.job.session.respond(p, resp, held)
+		}
 	}
 }
 
-// Write adds a put's batch to the shared write and returns its result. If that write fails and has
-// no effect, Write writes the batch on its own, so that each put gets its own error.
+// Write adds a put's batch to the shared write and returns its result. Errors: errRunAlone,
+// region.UndeterminedError.
 func (w *sharedWrite) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
 	w.batch.Append(batch)
 	if w.earliest == nil || endsBefore(ctx, w.earliest) {
 		w.earliest = ctx
 	}
 	w.runRest()
-	if !w.written {
-		w.written = true
-		w.err = w.Storage.Write(w.job.server.batching.CountingEachOp(w.earliest), rc, &w.batch)
-	}
-
-	// After an undetermined write, a second one could overwrite another client's later put.
-	if _, isUndetermined := errors.AsType[*region.UndeterminedError](w.err); w.err == nil || isUndetermined {
+	if w.written {
 		return w.err
 	}
-	return w.Storage.Write(ctx, rc, batch)
+	w.written = true
+	w.err = w.Storage.Write(w.job.server.batching.CountingEachOp(w.earliest), rc, &w.batch)
+	// After an undetermined write, a second one could overwrite another client's later put.
+	if _, isUndetermined := errors.AsType[*region.UndeterminedError](w.err); w.err != nil && !isUndetermined {
+		w.err = errRunAlone
+	}
+	return w.err
 }
 
 // endsBefore reports whether a's deadline is earlier than b's.

@@ -126,6 +126,24 @@ func TestEachPutOfABatchHasItsOwnDeadline(t *testing.T) {
 	})
 }
 
+func TestPutsOfAFailedBatchAreRetriedConcurrentlyAndCountedOnce(t *testing.T) {
+	metrics := NewMetrics()
+	withLease(t, Options{Metrics: metrics}, func(t *testing.T, srv *testServer, storage *leasedStorage) {
+		storage.beforeWrite = func(_ context.Context, batch *engine.Batch) error {
+			if batch.Len() > 1 {
+				return &region.BusyError{}
+			}
+			time.Sleep(time.Second)
+			return nil
+		}
+		start := time.Now()
+		srv.inOneFrame(putRequest("a", "1"), putRequest("b", "1"), putRequest("c", "1"))
+		assert.Equal(t, time.Second, time.Since(start))
+		assert.EqualValues(t, 3, countedPuts(t, metrics))
+		assert.Equal(t, "1", srv.rawValue("a"))
+	})
+}
+
 func TestPutThatWaitsForALatchDelaysNoOther(t *testing.T) {
 	withLease(t, Options{}, func(t *testing.T, srv *testServer, _ *leasedStorage) {
 		release, err := srv.server.latches.Exclusive(t.Context(), []byte("a"))
@@ -195,13 +213,18 @@ func TestMetricsCountEachPutOfABatch(t *testing.T) {
 	metrics := NewMetrics()
 	withLease(t, Options{Metrics: metrics}, func(t *testing.T, srv *testServer, _ *leasedStorage) {
 		srv.inOneFrame(putRequest("a", "1"), putRequest("b", "1"))
-		registry := prometheus.NewRegistry()
-		registry.MustRegister(metrics.requests)
-		families, err := registry.Gather()
-		require.NoError(t, err)
-		require.Len(t, families[0].GetMetric(), 1)
-		counted := families[0].GetMetric()[0]
-		assert.Equal(t, "RawPut", counted.GetLabel()[0].GetValue())
-		assert.EqualValues(t, 2, counted.GetCounter().GetValue())
+		assert.EqualValues(t, 2, countedPuts(t, metrics))
 	})
+}
+
+// countedPuts returns the number of requests in the metrics. All must be puts with one result.
+func countedPuts(t *testing.T, metrics *Metrics) float64 {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(metrics.requests)
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	require.Len(t, families[0].GetMetric(), 1)
+	counted := families[0].GetMetric()[0]
+	assert.Equal(t, "RawPut", counted.GetLabel()[0].GetValue())
+	return counted.GetCounter().GetValue()
 }

@@ -34,7 +34,11 @@ func (s *Server) serve(
 	ctx context.Context, method string, req any, h handler,
 ) (resp proto.Message, held *reservation, err error) {
 	start := time.Now()
-	defer func() { s.metrics.observe(method, time.Since(start), err, req) }()
+	defer func() {
+		if !errors.Is(err, errRunAlone) { // the second attempt counts instead
+			s.metrics.observe(method, time.Since(start), err, req)
+		}
+	}()
 	select {
 	case s.inFlight <- struct{}{}:
 		defer func() { <-s.inFlight }()
