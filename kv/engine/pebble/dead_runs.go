@@ -9,7 +9,6 @@
 package pebble
 
 import (
-	"context"
 	"slices"
 	"sync/atomic"
 
@@ -46,8 +45,9 @@ func (e *Engine) countRun(iter *pebble.Iterator, cf engine.CF, key []byte) {
 
 // compactRun compacts the dead entries around key, unless that costs more than reads have wasted.
 func (e *Engine) compactRun(cf engine.CF, key []byte) error {
-	lower, upper, err := e.runAround(cf, key)
-	if err != nil {
+	lower, upper, steps, err := e.runAround(cf, key)
+	if err != nil || steps < harmlessSteps { // the read met its run further on
+		e.runs.wasted.Store(0)
 		return err
 	}
 	// A compaction also rewrites the tables that the run's tables overlap. The last one's cost
@@ -58,7 +58,7 @@ func (e *Engine) compactRun(cf engine.CF, key []byte) error {
 		return err
 	}
 	before := e.compactedBytes()
-	err = e.db.Compact(context.Background(), lower, upper, false)
+	err = e.db.Compact(e.open, lower, upper, false)
 	e.runs.lastCost = e.compactedBytes() - before
 	e.runs.due.Store(e.runs.lastCost)
 	e.runs.wasted.Store(0)
@@ -66,12 +66,12 @@ func (e *Engine) compactRun(cf engine.CF, key []byte) error {
 }
 
 // runAround returns the nearest live keys before and after key, or the bounds of cf if there are
-// none.
-func (e *Engine) runAround(cf engine.CF, key []byte) (lower, upper []byte, _ error) {
+// none, and the number of dead entries between them.
+func (e *Engine) runAround(cf engine.CF, key []byte) (lower, upper []byte, steps int64, _ error) {
 	lower, upper, _ = encodeRange(cf, nil, nil)
 	iter, err := e.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, 0, err
 	}
 	if iter.SeekLT(key) {
 		lower = slices.Clone(iter.Key())
@@ -79,7 +79,8 @@ func (e *Engine) runAround(cf engine.CF, key []byte) (lower, upper []byte, _ err
 	if iter.SeekGE(append(key, 0)) {
 		upper = slices.Clone(iter.Key())
 	}
-	return lower, upper, iter.Close()
+	steps, _ = wastedSteps(iter)
+	return lower, upper, steps, iter.Close()
 }
 
 // compactedBytes returns how many bytes all compactions have written.

@@ -5,6 +5,7 @@ package pebble
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -27,6 +28,9 @@ type Engine struct {
 	lock *pebble.Lock // keeps other processes out of dir
 	db   *pebble.DB
 	gate gate.Gate // counts in-flight calls and open snapshots so that Close can wait for them
+
+	open   context.Context // ends when Close begins, which stops the work that only speeds up reads
+	cancel context.CancelFunc
 
 	unlogged   bool // Options.Unlogged
 	buffers    bool // Options.WriteBuffer
@@ -65,6 +69,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		e.db, err = pebble.Open(dir, e.pebbleOptions(opts))
 	}
 	if err == nil {
+		e.open, e.cancel = context.WithCancel(context.Background())
 		return e, nil
 	}
 
@@ -199,6 +204,7 @@ func stage(pb *pebble.Batch, op engine.Op) error {
 
 // Close implements engine.Engine.
 func (e *Engine) Close() error {
+	e.cancel()
 	if err := e.gate.Shut(); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ type iterator struct {
 	iter    *pebble.Iterator // nil if the bounds define an empty range, or after Close
 	moved   bool             // false means unpositioned
 	onPair  bool
-	loaded  int    // the size of the last value read
+	loaded  int    // the size of the largest value read
 	scratch []byte // with its prefix: the seek key, the key that First or Last found, or the lower bound
 	err     error
 }
@@ -91,7 +91,7 @@ func (it *iterator) Value() []byte {
 		it.onPair = false
 		return nil
 	}
-	it.loaded = len(value)
+	it.loaded = max(it.loaded, len(value))
 	return value
 }
 

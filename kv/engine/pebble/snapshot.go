@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -19,9 +20,12 @@ import (
 )
 
 const (
-	// manyGets is the number of gets after which a snapshot uses iterators for them. Opening an
-	// iterator costs more than a get.
-	manyGets = 8
+	// manyReads is the number of gets and iterators after which a snapshot begins to reuse
+	// iterators. Opening one costs more than a get.
+	manyReads = 8
+	// spareLifetime limits how long a snapshot keeps an unused iterator, which holds on to the
+	// memtables and tables that existed when it was opened.
+	spareLifetime = time.Second
 	// maxSpareValueBytes is the largest value that an iterator may have read if it is to be reused.
 	// It keeps its last value in memory, which a reader that closes it wants to free.
 	maxSpareValueBytes = 64 << 10
@@ -29,8 +33,8 @@ const (
 
 // snapshot implements engine.Snapshot.
 type snapshot struct {
-	e    *Engine
-	gets atomic.Int64
+	e     *Engine
+	reads atomic.Int64 // counts gets and iterators
 
 	// mu is held for reading while snap is in use, and for writing by Close, because pebble panics
 	// if a closed snapshot is used.
@@ -40,6 +44,7 @@ type snapshot struct {
 	itersMu   sync.Mutex // guards the following for goroutines that don't hold mu for writing
 	iterators map[*iterator]struct{}
 	spares    [len(cfPrefix)]*pebble.Iterator // an unused iterator for each column family, or nil
+	expiry    *time.Timer                     // calls closeSpares; nil if there are none
 }
 
 // Snapshot implements engine.Engine.
@@ -66,7 +71,7 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	}
 	var value []byte
 	var err error
-	if encoded := encodeKey(cf, key); s.gets.Add(1) > manyGets {
+	if encoded := encodeKey(cf, key); s.reads.Add(1) > manyReads {
 		value, err = s.seek(cf, encoded)
 	} else {
 		value, err = s.get(encoded)
@@ -123,18 +128,38 @@ func (s *snapshot) takeIterator(cf engine.CF, lower, upper []byte) (*pebble.Iter
 	return iter, nil
 }
 
-// returnIterator keeps an iterator for reuse, or closes it. valueBytes is the size of the last
-// value that it has read.
+// returnIterator keeps an iterator for reuse, or closes it. valueBytes is the size of the
+// largest value that it has read.
 func (s *snapshot) returnIterator(cf engine.CF, iter *pebble.Iterator, valueBytes int) {
 	s.e.countSteps(iter, 1)
 	iter.ResetStats()
 	s.itersMu.Lock()
 	defer s.itersMu.Unlock()
-	if s.spares[cf] == nil && valueBytes <= maxSpareValueBytes && iter.Error() == nil {
-		s.spares[cf] = iter
+	reusable := valueBytes <= maxSpareValueBytes && iter.Error() == nil
+	if !reusable || s.spares[cf] != nil || s.reads.Load() <= manyReads {
+		_ = iter.Close() // the reader has already got any error
 		return
 	}
-	_ = iter.Close() // the reader has already got any error
+	s.spares[cf] = iter
+	if s.expiry == nil {
+		s.expiry = time.AfterFunc(spareLifetime, s.closeSpares)
+	}
+}
+
+func (s *snapshot) closeSpares() {
+	s.itersMu.Lock()
+	defer s.itersMu.Unlock()
+	if s.expiry == nil {
+		return
+	}
+	s.expiry.Stop()
+	s.expiry = nil
+	for cf, iter := range s.spares {
+		if iter != nil {
+			_ = iter.Close() // only an iterator without an error is kept
+			s.spares[cf] = nil
+		}
+	}
 }
 
 // Iterator implements engine.Snapshot.
@@ -147,6 +172,7 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 	if s.snap == nil {
 		return nil, engine.ErrClosed
 	}
+	s.reads.Add(1)
 	it := &iterator{s: s, cf: cf}
 	if lower, upper, ok := encodeRange(cf, opts.Lower, opts.Upper); ok {
 		iter, err := s.takeIterator(cf, lower, upper)
@@ -171,11 +197,7 @@ func (s *snapshot) Close() error {
 	for it := range s.iterators { // an open iterator would keep pebble from deleting old files
 		it.closeWithSnapshot()
 	}
-	for _, iter := range s.spares {
-		if iter != nil {
-			_ = iter.Close() // only an iterator without an error is kept
-		}
-	}
+	s.closeSpares()
 	err := s.snap.Close()
 	s.snap = nil
 	s.e.gate.Leave()

@@ -3,6 +3,7 @@ package pebble
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -45,7 +46,7 @@ func TestManyGetsOpenATableOnlyAFewTimes(t *testing.T) {
 			require.ErrorIs(t, err, engine.ErrNotFound)
 		}
 	}
-	assert.LessOrEqual(t, s.tablesOpened()-before, int64(2*manyGets))
+	assert.LessOrEqual(t, s.tablesOpened()-before, int64(tableKeys/10))
 }
 
 func TestManyIteratorsOpenATableOnlyAFewTimes(t *testing.T) {
@@ -59,20 +60,34 @@ func TestManyIteratorsOpenATableOnlyAFewTimes(t *testing.T) {
 		require.False(t, it.Next())
 		require.NoError(t, it.Close())
 	}
-	assert.LessOrEqual(t, s.tablesOpened()-before, int64(manyGets))
+	assert.LessOrEqual(t, s.tablesOpened()-before, int64(tableKeys/10))
+}
+
+// afterManyGets returns a snapshot that has read a value of this size many times.
+func afterManyGets(t *testing.T, valueBytes int) (hotStore, engine.Snapshot) {
+	s := newHotStore(t)
+	s.put(engine.Default, hotKey, make([]byte, valueBytes))
+	snap, err := s.Snapshot()
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, snap.Close()) })
+	for range 2 * manyReads {
+		_, err := snap.Get(engine.Default, hotKey)
+		require.NoError(t, err)
+	}
+	return s, snap
 }
 
 func TestIteratorThatHasReadALargeValueIsNotKept(t *testing.T) {
-	s := newHotStore(t)
-	s.put(engine.Default, hotKey, make([]byte, maxSpareValueBytes+1))
-	snap, err := s.Snapshot()
-	require.NoError(t, err)
-	defer snap.Close()
-
-	it, err := snap.Iterator(engine.Default, engine.IterOptions{})
-	require.NoError(t, err)
-	require.True(t, it.First())
-	require.NotEmpty(t, it.Value())
-	require.NoError(t, it.Close())
+	_, snap := afterManyGets(t, maxSpareValueBytes+1)
 	assert.Nil(t, snap.(*snapshot).spares[engine.Default])
+}
+
+func TestIdleSnapshotLetsGoOfAFlushedMemtable(t *testing.T) {
+	s, _ := afterManyGets(t, 1)
+	require.NoError(t, s.db.Flush())
+	const recycled = 1 // pebble keeps one flushed memtable for reuse, and counts it too
+	s.put(engine.Default, hotKey, nil)
+	require.NoError(t, s.db.Flush())
+	require.Eventually(t, func() bool { return s.db.Metrics().MemTable.ZombieCount <= recycled },
+		time.Minute, 10*time.Millisecond)
 }
