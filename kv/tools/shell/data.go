@@ -301,29 +301,34 @@ func runDeleteRange(ctx context.Context, s *Shell, in input) (result, error) {
 	return okResult{true}, s.kv().DeleteRange(ctx, region.Range{Start: keys.Start, End: keys.End})
 }
 
+// runBatchGet shows the values from one BatchGet, so that those in one region are from one instant.
+// If the output is limited, it first reads fewer keys to find out how many fill the room.
 func runBatchGet(ctx context.Context, s *Shell, in input) (result, error) {
-	room, batch := s.room(), len(in.args)
-	if room != unlimitedRoom {
-		batch = 1 // the first value may fill the room
+	count := len(in.args)
+	if s.room() != unlimitedRoom {
+		count = 1
 	}
-	res, size := values{}, 0
-	for rest := in.args; len(rest) > 0 && room > 0; batch *= 2 {
-		keys := rest[:min(batch, len(rest))]
-		rest = rest[len(keys):]
-		pairs, err := s.getPairs(ctx, keys)
+	for ; ; count *= 2 {
+		pairs, err := s.getPairs(ctx, in.args[:min(count, len(in.args))])
 		if err != nil {
 			return nil, err
 		}
+		room, res, size := s.room(), values{}, 0
 		for _, p := range pairs {
+			if room <= 0 {
+				break
+			}
 			p = pair{Key: room.take(p.Key), Value: room.take(p.Value)}
 			res.Values = append(res.Values, p)
 			size += len(p.Value)
 		}
+		if size > maxBatchGetBytes {
+			return nil, fmt.Errorf("the values exceed %d MiB: ask for fewer keys, or use export", maxBatchGetBytes>>20)
+		}
+		if room <= 0 || count >= len(in.args) {
+			return res, nil
+		}
 	}
-	if size > maxBatchGetBytes {
-		return nil, fmt.Errorf("the values exceed %d MiB: ask for fewer keys, or use export", maxBatchGetBytes>>20)
-	}
-	return res, nil
 }
 
 // getPairs returns a pair for each key, in the same order.

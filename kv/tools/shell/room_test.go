@@ -107,6 +107,14 @@ func TestLimitedOutputFetchesOneLargeValue(t *testing.T) {
 	}
 }
 
+// Separate requests could show one key from before a concurrent batch-put, and one from after it.
+func TestLimitedBatchGetEndsWithOneRequestForAllItsKeys(t *testing.T) {
+	s, fetched := countingShell(t)
+	runAll(t, s, "batch-put a 1 b 1")
+	runLimited(t, s, "batch-get a b")
+	assert.EqualValues(t, 1+2, fetched.Load(), "a alone, then both")
+}
+
 // The fake cluster copies the value once for each read.
 func TestLimitedOutputDoesNotFormatAWholeValue(t *testing.T) {
 	const size = 1 << 20
