@@ -377,20 +377,22 @@ func (t *Txn) finish() (released <-chan struct{}, overLimit bool) {
 		return nil, false
 	}
 	t.released = true
-	released, others := t.c.unfinished.start(t.releaseLocks)
+	awaited := t.c.closing.Load() == nil // Close doesn't wait for transactions that end after it began
+	released, others := t.c.unfinished.start(func() { t.releaseLocks(awaited) })
 	return released, others >= maxUnfinished
 }
 
 // releaseLocks runs for as long as it makes progress, since a transaction may have millions of
-// locks. If it fails, the next client to encounter the locks releases them.
-func (t *Txn) releaseLocks() {
+// locks. If it fails, the next client to encounter the locks releases them. If awaited is true,
+// that progress also keeps Close waiting.
+func (t *Txn) releaseLocks(awaited bool) {
 	ctx, cancel := context.WithCancel(t.c.ctx)
 	defer cancel()
 	timeout := time.AfterFunc(DefaultTimeout, cancel)
 	defer timeout.Stop()
 	_ = t.core.Finish(withProgress(ctx, func() {
 		timeout.Reset(DefaultTimeout)
-		if closing := t.c.closing.Load(); closing != nil {
+		if closing := t.c.closing.Load(); closing != nil && awaited {
 			closing.Reset(closeTimeout)
 		}
 	}))

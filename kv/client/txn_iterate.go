@@ -14,7 +14,8 @@ import (
 )
 
 // All yields the pairs in a range of any size, stopping after an error. It doesn't see writes that
-// the transaction makes during iteration.
+// the transaction makes during iteration. Like the transaction's other calls, the iteration must
+// not run concurrently with them.
 func (t *Txn) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
 	return t.scan(ctx, opts, 0)
 }

@@ -23,7 +23,10 @@ func (t *Transaction) Changes(lower, upper []byte, descending bool) (iter.Seq2[[
 	if t.failed != nil {
 		return nil, t.failed
 	}
-	if t.ordered == nil { // a transaction that never scans doesn't pay for the tree
+	if len(t.changes) == 0 {
+		return func(func([]byte, *Change) bool) {}, nil
+	}
+	if t.ordered == nil { // only a transaction that scans after it has written pays for the tree
 		t.ordered = btreemap.New[[]byte, *Change](treeDegree, bytes.Compare)
 		for _, c := range t.changes {
 			t.ordered.ReplaceOrInsert(c.Key, new(c))
