@@ -5,6 +5,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -22,9 +23,9 @@ const (
 	killAfter    = 2 * time.Second
 	// arrivalClients is more than a healthy cluster keeps busy, so they queue only during a stall.
 	arrivalClients = 500
-	// attemptTimeout is the election timeout of both systems. Without it, a request that was sent
-	// to the old leader would wait for many seconds.
-	attemptTimeout = time.Second
+	// attemptTimeout applies while the leader is killed. Without it, a request that etcd has
+	// forwarded to the old leader would wait for seconds after the election.
+	attemptTimeout = 200 * time.Millisecond
 )
 
 // latencySystem is a cluster with one Raft group, and the operations on its loaded keys.
@@ -33,15 +34,10 @@ type latencySystem struct {
 	killLeader func() error
 }
 
-// etcdForLatency returns etcd. Its clients call the leader or, if that is killed, all members.
-func etcdForLatency(b *testing.B, killed bool) latencySystem {
+// etcdForLatency returns etcd. Its clients call the leader, and the others once it is killed.
+func etcdForLatency(b *testing.B) latencySystem {
 	etcd := startEtcd(b)
 	leader := slices.Index(etcd.addrs, etcd.etcd[0].Endpoints()[0])
-	if killed {
-		for _, c := range etcd.etcd {
-			c.SetEndpoints(etcd.addrs...)
-		}
-	}
 	return latencySystem{
 		operations: map[string]load.Operation{
 			"put": func(ctx context.Context, c, n int) error {
@@ -54,12 +50,15 @@ func etcdForLatency(b *testing.B, killed bool) latencySystem {
 		},
 		killLeader: func() error {
 			etcd.members[leader].Kill()
+			for _, c := range etcd.etcd {
+				c.SetEndpoints(slices.Concat(etcd.addrs[:leader], etcd.addrs[leader+1:])...)
+			}
 			return nil
 		},
 	}
 }
 
-func storesForLatency(b *testing.B, _ bool) latencySystem {
+func storesForLatency(b *testing.B) latencySystem {
 	cluster := startCluster(b, "lease")
 	stores(b, cluster, batchedRPCs).load(b)
 	ctx, c := newClient(b, cluster, batchedRPCs)
@@ -70,7 +69,10 @@ func storesForLatency(b *testing.B, _ bool) latencySystem {
 		operations: map[string]load.Operation{
 			"put": func(ctx context.Context, c, n int) error { return raw.Put(ctx, some(c, n), value()) },
 			"get": func(ctx context.Context, c, n int) error {
-				_, _, err := raw.Get(ctx, some(c, n))
+				_, found, err := raw.Get(ctx, some(c, n))
+				if err == nil && !found {
+					err = errors.New("a key that was loaded is not found")
+				}
 				return err
 			},
 		},
@@ -116,7 +118,7 @@ func latencyUnder(b *testing.B, s latencySystem, operation string, rate int, kil
 // medians over all rounds as the table shown in doc/reference/benchmarks.md.
 func BenchmarkLatency(b *testing.B) {
 	var t table
-	systems := map[string]func(*testing.B, bool) latencySystem{"etcd": etcdForLatency, "TinyKV": storesForLatency}
+	systems := map[string]func(*testing.B) latencySystem{"etcd": etcdForLatency, "TinyKV": storesForLatency}
 	for round := range *rounds {
 		for _, operation := range []string{"put", "get"} {
 			rate := 0
@@ -124,7 +126,7 @@ func BenchmarkLatency(b *testing.B) {
 				for _, name := range []string{"etcd", "TinyKV"} {
 					b.Run(fmt.Sprintf("%d/%s/%s/%s", round+1, operation, fault, name), func(b *testing.B) {
 						killed := fault != "none"
-						s := systems[name](b, killed)
+						s := systems[name](b)
 						// The closed loop also warms the system up.
 						closed := load.Pattern{Clients: 100, Duration: capacityTime}
 						capacity, err := closed.Run(b.Context(), 0, s.operations[operation])
