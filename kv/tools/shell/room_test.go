@@ -111,7 +111,8 @@ func TestLimitedOutputFetchesOneLargeValue(t *testing.T) {
 func TestLimitedBatchGetEndsWithOneRequestForAllItsKeys(t *testing.T) {
 	s, fetched := countingShell(t)
 	runAll(t, s, "batch-put a 1 b 1")
-	runLimited(t, s, "batch-get a b")
+	s.opts.OutputLimit = shownBytes
+	runAll(t, s, "batch-get a b")
 	assert.EqualValues(t, 1+2, fetched.Load(), "a alone, then both")
 }
 
