@@ -11,7 +11,7 @@
 // the manifest, because pebble mistakes corruption there for a torn write (synced.go, manifest.go).
 // A memtable is flushed early if its dead entries or its range deletes slow down reads
 // (dead_entries.go, range_deletes.go). A long run of deleted keys is compacted for the same reason
-// (dead_runs.go).
+// (dead_runs.go). A snapshot that serves many reads reuses its iterators (snapshot.go).
 //
 // A fresh store uses a few KiB of disk space. Memory use is bounded by the cache and the memtables
 // (options.go).
