@@ -87,6 +87,11 @@ func TestSelectedTestCompilesNoHarnessThatItDoesNotUse(t *testing.T) {
 	assert.Contains(t, output, "/storetest ")
 	assert.NotContains(t, output, "/kv/sim ")
 	assert.NotContains(t, output, "/storemodel ")
+
+	// This test uses only the simulated disk, whose package also simulates a whole store.
+	output = logged(t, l.tree(), "TestAppendedEntriesCanBeRead", l.stage("2ba"))
+	assert.Contains(t, output, "/raftlog ")
+	assert.NotContains(t, output, "/raftstore/store ")
 }
 
 func TestCompareShowsBothVersionsAndChangesNothing(t *testing.T) {

@@ -168,19 +168,14 @@ func (p *program) reachable(from ...string) []string {
 	return dirs
 }
 
-// prunedFor returns the changes that remove the test code which some tests in testDir don't need.
-// Test code is what imports package testing, directly or not, apart from the code under test. The
-// part of it that imports no exercise is left alone, because an edit doesn't recompile it.
+// prunedFor returns the changes that remove the code which some tests in testDir don't need. It
+// leaves alone the code under test, and what imports no exercise, which an edit doesn't recompile.
 func (p *program) prunedFor(testDir string, tests []course.Test, hasExercises map[string]bool) (overlay.Files, error) {
 	isExercise := func(dir string) bool { return hasExercises[dir] }
 	underTest := p.reachable(filter(p.reachable(testDir), isExercise)...)
-	importsTesting := func(dir string) bool {
-		return p.packages[dir].imports["testing"] != "" && !slices.Contains(underTest, dir)
-	}
 	packages := map[string]overlay.Files{}
 	for dir, pkg := range p.packages {
-		below := p.reachable(dir)
-		if slices.ContainsFunc(below, isExercise) && slices.ContainsFunc(below, importsTesting) {
+		if !slices.Contains(underTest, dir) && slices.ContainsFunc(p.reachable(dir), isExercise) {
 			packages[path.Join(p.module, dir)] = pkg.files
 		}
 	}

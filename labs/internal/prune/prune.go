@@ -1,4 +1,4 @@
-// Package prune removes the test code that some selected tests can't reach.
+// Package prune removes the code that some selected tests can't reach.
 //
 // Go recompiles every package above an edited one. Most of that is test code, such as the cluster
 // simulator, and a single test needs little of it.
