@@ -152,8 +152,8 @@ func New(opts Options) (*Client, error) {
 func (c *Client) Scheduler() *scheduler.Client { return c.scheduler }
 
 // Close cancels all calls and closes all connections. It first waits for transactions that have
-// ended to release their locks, because leftover locks would delay other clients. It gives up if no
-// lock is released for two seconds. Calling Close again has no effect.
+// ended to release their locks, because leftover locks would delay other clients. It gives up if
+// they release none for two seconds. Calling Close again has no effect.
 func (c *Client) Close() error {
 	timeout := time.AfterFunc(closeTimeout, c.close)
 	defer timeout.Stop()

@@ -12,7 +12,8 @@ import (
 )
 
 // BatchGet returns the values of keys, in the same order. The result is nil for a key with no
-// value; an empty value is non-nil. Each region is read at a different time.
+// value; an empty value is non-nil. Each region, and each part of a large batch, is read at a
+// different time.
 func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()

@@ -35,7 +35,7 @@ func (s *Server) serve(
 ) (resp proto.Message, held *reservation, err error) {
 	start := time.Now()
 	defer func() {
-		if !errors.Is(err, errRunAlone) { // the second attempt counts instead
+		if !errors.Is(err, errRunAlone) { // only the second attempt counts, and only its time
 			s.metrics.observe(method, time.Since(start), err, req)
 		}
 	}()

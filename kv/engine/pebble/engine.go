@@ -29,7 +29,7 @@ type Engine struct {
 	db   *pebble.DB
 	gate gate.Gate // counts in-flight calls and open snapshots so that Close can wait for them
 
-	open   context.Context // ends when Close begins, which stops the work that only speeds up reads
+	open   context.Context // ends when Close begins, so that a run's compaction starts no more levels
 	cancel context.CancelFunc
 
 	unlogged   bool // Options.Unlogged

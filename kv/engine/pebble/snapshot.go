@@ -44,7 +44,7 @@ type snapshot struct {
 	itersMu   sync.Mutex // guards the following for goroutines that don't hold mu for writing
 	iterators map[*iterator]struct{}
 	spares    [len(cfPrefix)]*pebble.Iterator // an unused iterator for each column family, or nil
-	expiry    *time.Timer                     // calls closeSpares; nil if there are none
+	expiry    *time.Timer                     // calls closeSpares; not nil while there are spares
 }
 
 // Snapshot implements engine.Engine.

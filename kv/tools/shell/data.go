@@ -301,8 +301,8 @@ func runDeleteRange(ctx context.Context, s *Shell, in input) (result, error) {
 	return okResult{true}, s.kv().DeleteRange(ctx, region.Range{Start: keys.Start, End: keys.End})
 }
 
-// runBatchGet shows the values from one BatchGet, so that those in one region are from one instant.
-// If the output is limited, it first reads fewer keys to find out how many fill the room.
+// runBatchGet shows the values from one BatchGet, so that a few keys in one region are read at one
+// instant. If the output is limited, it first reads fewer keys to find out how many fill the room.
 func runBatchGet(ctx context.Context, s *Shell, in input) (result, error) {
 	count := len(in.args)
 	if s.room() != unlimitedRoom {

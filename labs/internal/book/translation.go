@@ -15,6 +15,7 @@ import (
 	gmtext "github.com/yuin/goldmark/text"
 
 	"tinykv/labs/internal/hint"
+	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/translation"
 	"tinykv/labs/scene"
 )
@@ -30,6 +31,7 @@ func CheckTranslations(tree fs.FS) (warnings, problems []string) {
 			text, _ := fs.ReadFile(tree, page) // Build reports unreadable pages
 			source := original(page)
 			english, err := fs.ReadFile(tree, source)
+			text, english = overlay.WithLF(text), overlay.WithLF(english)
 			switch {
 			case source == page:
 				current[page] = text

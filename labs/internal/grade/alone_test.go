@@ -1,4 +1,4 @@
-// A run of selected tests compiles only the test code that they reach.
+// A run of selected tests compiles only the code that they reach.
 
 package grade
 
