@@ -7,11 +7,11 @@
 package pebble
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// manyReads is the number of gets and iterators after which a snapshot begins to reuse
-	// iterators. Opening one costs more than a get.
+	// manyReads is the number of gets and iterators in key order after which a snapshot reuses an
+	// iterator. Opening one costs more than a get, and so does a seek to a distant key.
 	manyReads = 8
 	// spareLifetime limits how long a snapshot keeps an unused iterator, which holds on to the
 	// memtables and tables that existed when it was opened.
@@ -33,8 +33,7 @@ const (
 
 // snapshot implements engine.Snapshot.
 type snapshot struct {
-	e     *Engine
-	reads atomic.Int64 // counts gets and iterators
+	e *Engine
 
 	// mu is held for reading while snap is in use, and for writing by Close, because pebble panics
 	// if a closed snapshot is used.
@@ -43,8 +42,15 @@ type snapshot struct {
 
 	itersMu   sync.Mutex // guards the following for goroutines that don't hold mu for writing
 	iterators map[*iterator]struct{}
-	spares    [len(cfPrefix)]*pebble.Iterator // an unused iterator for each column family, or nil
-	expiry    *time.Timer                     // calls closeSpares; not nil while there are spares
+	series    [len(cfPrefix)]series // by column family
+	expiry    *time.Timer           // calls closeSpares; not nil while there are spares
+}
+
+// series is the latest reads of a column family whose keys are in order.
+type series struct {
+	length  int
+	lastKey []byte
+	spare   *pebble.Iterator // an unused iterator, or nil
 }
 
 // Snapshot implements engine.Engine.
@@ -71,7 +77,7 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	}
 	var value []byte
 	var err error
-	if encoded := encodeKey(cf, key); s.reads.Add(1) > manyReads {
+	if encoded := encodeKey(cf, key); s.noteRead(cf, encoded) {
 		value, err = s.seek(cf, encoded)
 	} else {
 		value, err = s.get(encoded)
@@ -83,6 +89,19 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 		return nil, fmt.Errorf("get key %q in %v: %w", key, cf, s.e.readError(err))
 	}
 	return value, nil
+}
+
+// noteRead adds a read to its series, or begins a new one. It reports whether the series is long.
+func (s *snapshot) noteRead(cf engine.CF, encoded []byte) bool {
+	s.itersMu.Lock()
+	defer s.itersMu.Unlock()
+	reads := &s.series[cf]
+	if bytes.Compare(encoded, reads.lastKey) < 0 {
+		reads.length = 0
+	}
+	reads.length++
+	reads.lastKey = append(reads.lastKey[:0], encoded...)
+	return reads.length > manyReads
 }
 
 // get returns a copy of a key's value, or an error from pebble.
@@ -117,8 +136,8 @@ func (s *snapshot) seek(cf engine.CF, encoded []byte) (value []byte, err error) 
 // pass to returnIterator.
 func (s *snapshot) takeIterator(cf engine.CF, lower, upper []byte) (*pebble.Iterator, error) {
 	s.itersMu.Lock()
-	iter := s.spares[cf]
-	s.spares[cf] = nil
+	iter := s.series[cf].spare
+	s.series[cf].spare = nil
 	s.itersMu.Unlock()
 	if iter == nil {
 		s.e.countFragments()
@@ -136,11 +155,11 @@ func (s *snapshot) returnIterator(cf engine.CF, iter *pebble.Iterator, valueByte
 	s.itersMu.Lock()
 	defer s.itersMu.Unlock()
 	reusable := valueBytes <= maxSpareValueBytes && iter.Error() == nil
-	if !reusable || s.spares[cf] != nil || s.reads.Load() <= manyReads {
+	if !reusable || s.series[cf].spare != nil || s.series[cf].length <= manyReads {
 		_ = iter.Close() // the reader has already got any error
 		return
 	}
-	s.spares[cf] = iter
+	s.series[cf].spare = iter
 	if s.expiry == nil {
 		s.expiry = time.AfterFunc(spareLifetime, s.closeSpares)
 	}
@@ -154,10 +173,10 @@ func (s *snapshot) closeSpares() {
 	}
 	s.expiry.Stop()
 	s.expiry = nil
-	for cf, iter := range s.spares {
-		if iter != nil {
+	for cf := range s.series {
+		if iter := s.series[cf].spare; iter != nil {
 			_ = iter.Close() // only an iterator without an error is kept
-			s.spares[cf] = nil
+			s.series[cf].spare = nil
 		}
 	}
 }
@@ -172,9 +191,9 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 	if s.snap == nil {
 		return nil, engine.ErrClosed
 	}
-	s.reads.Add(1)
 	it := &iterator{s: s, cf: cf}
 	if lower, upper, ok := encodeRange(cf, opts.Lower, opts.Upper); ok {
+		s.noteRead(cf, lower)
 		iter, err := s.takeIterator(cf, lower, upper)
 		if err != nil {
 			return nil, fmt.Errorf("iterate over %v: %w", cf, s.e.readError(err))

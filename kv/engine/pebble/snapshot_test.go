@@ -79,7 +79,7 @@ func afterManyGets(t *testing.T, valueBytes int) (hotStore, engine.Snapshot) {
 
 func TestIteratorThatHasReadALargeValueIsNotKept(t *testing.T) {
 	_, snap := afterManyGets(t, maxSpareValueBytes+1)
-	assert.Nil(t, snap.(*snapshot).spares[engine.Default])
+	assert.Nil(t, snap.(*snapshot).series[engine.Default].spare)
 }
 
 func TestIdleSnapshotLetsGoOfAFlushedMemtable(t *testing.T) {
