@@ -164,8 +164,8 @@ func (b *batchSession) start(frame *batchFrame) error {
 	defer func() { limit.release() }()
 	var gets, puts []pendingRequest
 	startBatches := func() {
-		b.startJobs(puts, (*job).runPuts)
-		b.startJobs(gets, (*job).runGets)
+		b.startJobs(puts, b.runPuts)
+		b.startJobs(gets, b.runGets)
 		gets, puts = nil, nil
 	}
 	defer startBatches()

@@ -1,16 +1,23 @@
-// Request batching for point gets: those of a job read one snapshot.
+// Request batching for point gets: those of a job read one snapshot. Their handlers run one after
+// another, on a copy of the Server whose storage offers that snapshot.
 
 package server
 
 import (
 	"context"
 	"errors"
+	"sync/atomic"
+	"time"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/server/fastcommit"
 	"tinykv/kv/txn"
 	"tinykv/proto/kvrpcpb"
 )
+
+// batchPatience is how long a job may keep its gets waiting. A get takes microseconds, unless it
+// waits for a lock, a fast commit, memory or the disk.
+const batchPatience = time.Millisecond
 
 var errWouldWait = errors.New("the request would have to wait")
 
@@ -39,34 +46,65 @@ func (s *Server) readyForSnapshot(req *batchRequest) bool {
 	return err == nil && !s.fastCommits.MustWait(get.GetContext().GetRegionId(), read)
 }
 
-// runGets runs the job's gets on one snapshot. It runs none if the store has no lease.
-func (j *job) runGets() {
-	s := j.session.server
-	contexts := make([]*kvrpcpb.Context, len(j.requests))
-	for i, p := range j.requests {
+// runGets runs a job's gets on one snapshot. If the store has no lease, or once batchPatience has
+// passed, those that haven't started run concurrently instead, each on a snapshot of its own.
+func (b *batchSession) runGets(job []pendingRequest) {
+	var started atomic.Int64
+	unstarted := func(yield func(pendingRequest) bool) {
+		for {
+			i := int(started.Add(1)) - 1
+			if i >= len(job) || !yield(job[i]) {
+				return
+			}
+		}
+	}
+	b.running.Add(1) // the stream must not end before disband has run
+	disband := func() {
+		defer b.running.Done()
+		for p := range unstarted {
+			b.startAlone(p)
+		}
+	}
+	timer := time.AfterFunc(batchPatience, disband)
+
+	if shared := b.server.share(job); shared != nil {
+		defer shared.snapshot.Close()
+		s := *b.server
+		s.storage = shared
+		for p := range unstarted {
+			shared.offered = true
+			b.run(&s, p)
+		}
+	}
+	if timer.Stop() {
+		disband()
+	}
+}
+
+// share returns a snapshot for a job's gets, or nil if each must take its own.
+func (s *Server) share(job []pendingRequest) *sharedSnapshot {
+	defer s.logPanic("LocalSnapshot")
+	contexts := make([]*kvrpcpb.Context, len(job))
+	for i, p := range job {
 		contexts[i] = p.rc
 	}
 	shared := &sharedSnapshot{Storage: s.storage, now: s.now, takenAt: s.now()}
 	if shared.snapshot, shared.admit = s.batching.LocalSnapshot(contexts); shared.snapshot == nil {
-		return
+		return nil
 	}
-	defer shared.snapshot.Close()
-
-	j.server.storage = shared
-	for p := range j.unstarted {
-		shared.offered = true
-		j.session.run(&j.server, p)
-	}
+	shared.borrowed = borrowedSnapshot{shared.snapshot}
+	return shared
 }
 
 // sharedSnapshot is the Storage of a job's gets.
 type sharedSnapshot struct {
 	Storage
 	snapshot engine.Snapshot
-	admit    func() error  // see batchingStorage
-	now      func() uint64 // Server.now
-	takenAt  uint64        // now, just before the snapshot was taken
-	offered  bool          // the current get hasn't taken the snapshot yet
+	borrowed engine.Snapshot // the same, for the gets
+	admit    func() error    // see batchingStorage
+	now      func() uint64   // Server.now
+	takenAt  uint64          // now, just before the snapshot was taken
+	offered  bool            // the current get hasn't taken the snapshot yet
 }
 
 // Snapshot returns the shared snapshot, but only once to each get: one that has waited for a lock
@@ -80,7 +118,7 @@ func (s *sharedSnapshot) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (eng
 	if err := s.admit(); err != nil {
 		return nil, err
 	}
-	return borrowedSnapshot{s.snapshot}, nil
+	return s.borrowed, nil
 }
 
 // borrowedSnapshot is a snapshot that its user can't close, because the next get needs it.

@@ -26,25 +26,28 @@ type (
 // response comes with a memory reservation, which the caller releases once the response is sent
 // (see serve).
 func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *reservation) {
-	resp := &batchResponse{}
 	if c.field == nil {
 		return refuseUnknown(c.request), nil
 	}
 	handle := func(ctx context.Context) (any, error) { return s.route(ctx, c.request) }
 	answer, held, err := s.serve(ctx, string(c.field.Name()), c.message, handle)
+	return c.response(answer, err), held
+}
 
+// response returns the frame's response to a command, given its handler's result.
+func (c frameCommand) response(answer proto.Message, err error) *batchResponse {
+	resp := &batchResponse{}
 	// A response uses the same field number as its request.
 	field := responseFields.ByNumber(c.field.Number())
 	switch {
 	case err == nil:
 		resp.ProtoReflect().Set(field, protoreflect.ValueOfMessage(answer.ProtoReflect()))
-		return resp, held
 	case withholdsResponse(c.message, err):
-		return lostResponse(c.message), nil
+		return lostResponse(c.message)
 	case field != nil:
 		setError(resp.ProtoReflect().Mutable(field).Message(), err, c.message)
 	}
-	return resp, nil
+	return resp
 }
 
 // lostResponse returns what req's client will treat as a lost response. If the result is nil, the

@@ -28,32 +28,17 @@ type handler func(ctx context.Context) (any, error)
 
 // serve runs a request within the process's limits. A large response comes with a memory
 // reservation (memory_limit.go), which the caller releases once the response is sent. Errors:
-// errTooManyRequests, errDeadlineExceeded, raw.ErrResultTooLarge, errors from checkUnknownFields,
-// checkRoom and the handler.
+// errDeadlineExceeded, raw.ErrResultTooLarge, errors from enter and the handler.
 func (s *Server) serve(
 	ctx context.Context, method string, req any, h handler,
 ) (resp proto.Message, held *reservation, err error) {
 	start := time.Now()
-	defer func() {
-		if !errors.Is(err, errRunAlone) { // only the second attempt counts, and only its time
-			s.metrics.observe(method, time.Since(start), err, req)
-		}
-	}()
-	select {
-	case s.inFlight <- struct{}{}:
-		defer func() { <-s.inFlight }()
-	default:
-		return nil, nil, errTooManyRequests
-	}
-	s.metrics.running.Inc()
-	defer s.metrics.running.Dec()
+	defer func() { s.metrics.observe(method, time.Since(start), err, req) }()
 	defer s.logPanic(method)
-	if err := checkUnknownFields(req); err != nil {
+	if err := s.enter(req); err != nil {
 		return nil, nil, err
 	}
-	if err := s.checkRoom(req); err != nil {
-		return nil, nil, err
-	}
+	defer s.leave()
 
 	ctx, held = s.memory.reserve(ctx, req)
 	answer, err := h(ctx)
@@ -75,6 +60,30 @@ func (s *Server) serve(
 		held = nil
 	}
 	return answer.(proto.Message), held, nil
+}
+
+// enter applies every limit that can refuse a request before it starts. Unless it fails, the caller
+// must call leave when the request ends. Errors: errTooManyRequests, errors from checkUnknownFields
+// and checkRoom.
+func (s *Server) enter(req any) error {
+	if err := checkUnknownFields(req); err != nil {
+		return err
+	}
+	if err := s.checkRoom(req); err != nil {
+		return err
+	}
+	select {
+	case s.inFlight <- struct{}{}:
+		s.metrics.running.Inc()
+		return nil
+	default:
+		return errTooManyRequests
+	}
+}
+
+func (s *Server) leave() {
+	s.metrics.running.Dec()
+	<-s.inFlight
 }
 
 // failed returns the error to report for a failed request. It logs disk errors, as well as errors

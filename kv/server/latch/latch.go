@@ -30,8 +30,7 @@ import (
 	"sync"
 )
 
-// Table holds a store's latches. It is safe for concurrent use. A nil Table grants everything at
-// once, for requests whose keys are already latched.
+// Table holds a store's latches. It is safe for concurrent use.
 type Table struct {
 	mu       sync.Mutex
 	keys     map[string][]*request // requests that hold or want a key, in arrival order
@@ -82,9 +81,6 @@ func (t *Table) SharedMustWait(key []byte) bool {
 // acquire adds a request to the table and waits until all earlier conflicting requests have
 // released their latches. The request is woken once, no matter how many it waits for.
 func (t *Table) acquire(ctx context.Context, r *request) (release func(), err error) {
-	if t == nil {
-		return func() {}, nil
-	}
 	t.insert(r)
 	if r.granted != nil {
 		select {
