@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.uber.org/zap"
 
 	"tinykv/internal/sys/launcher"
 	"tinykv/kv/client"
@@ -158,7 +159,10 @@ func startEmptyEtcd(b *testing.B, size int) *system {
 
 // dialEtcd returns a client for one member. The client is closed when the benchmark ends.
 func dialEtcd(b *testing.B, addr string) *clientv3.Client {
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, DialTimeout: 10 * time.Second})
+	c, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{addr}, DialTimeout: 10 * time.Second,
+		Logger: zap.NewNop(), // it would log each retry
+	})
 	require.NoError(b, err)
 	b.Cleanup(func() { c.Close() })
 	return c

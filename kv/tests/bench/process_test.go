@@ -18,12 +18,16 @@ import (
 	"tinykv/internal/sys/launcher"
 )
 
-// start starts a server that stops when the benchmark ends.
+// start starts a server that stops when the benchmark ends, unless the benchmark kills it.
 func start(b *testing.B, program launcher.Program, args ...string) *launcher.Process {
 	b.Helper()
 	p, err := launcher.Start(program, filepath.Join(b.TempDir(), "log"), args...)
 	require.NoError(b, err)
-	b.Cleanup(func() { assert.NoError(b, p.Stop(context.Background()), p.Log()) })
+	b.Cleanup(func() {
+		if wasKilled := !p.Running() && !p.State().Exited(); !wasKilled {
+			assert.NoError(b, p.Stop(context.Background()), p.Log())
+		}
+	})
 	return p
 }
 

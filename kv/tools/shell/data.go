@@ -313,7 +313,8 @@ func runBatchGet(ctx context.Context, s *Shell, in input) (result, error) {
 		if err != nil {
 			return nil, err
 		}
-		room, res, size := s.room(), values{}, 0
+		room := s.room()
+		res, size := values{}, 0
 		for _, p := range pairs {
 			if room <= 0 {
 				break
