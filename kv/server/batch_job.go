@@ -14,7 +14,7 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// target holds everything that a store checks in a request's context, apart from the deadline.
+// target holds everything that the storage checks in a request's context.
 type target struct {
 	clusterID, regionID, term uint64
 	storeID, peerID           uint64

@@ -66,19 +66,20 @@ func (s *Server) serve(
 // must call leave when the request ends. Errors: errTooManyRequests, errors from checkUnknownFields
 // and checkRoom.
 func (s *Server) enter(req any) error {
-	if err := checkUnknownFields(req); err != nil {
-		return err
-	}
-	if err := s.checkRoom(req); err != nil {
-		return err
-	}
 	select {
 	case s.inFlight <- struct{}{}:
 		s.metrics.running.Inc()
-		return nil
 	default:
 		return errTooManyRequests
 	}
+	err := checkUnknownFields(req)
+	if err == nil {
+		err = s.checkRoom(req)
+	}
+	if err != nil {
+		s.leave()
+	}
+	return err
 }
 
 func (s *Server) leave() {

@@ -1,8 +1,9 @@
 // Snapshots. Each one wraps a pebble snapshot and keeps track of its open iterators.
 //
-// A command with many keys reads them in order. Pebble's get, like a new iterator, finds each key's
-// tables and blocks from scratch, while an iterator that has just read a nearby key has them open.
-// So a snapshot reuses pebble's iterators, both for its own iterators and for long series of gets.
+// A command with many keys often reads them in order. Pebble's get, like a new iterator, finds each
+// key's tables and blocks from scratch, while an iterator that has just read a nearby key has them
+// open. So during a long series of such reads, a snapshot reuses pebble's iterators, both for its
+// own iterators and for gets. An iterator counts as a read of its lower bound.
 
 package pebble
 

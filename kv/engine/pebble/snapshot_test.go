@@ -49,6 +49,15 @@ func TestManyGetsOpenATableOnlyAFewTimes(t *testing.T) {
 	assert.LessOrEqual(t, s.tablesOpened()-before, int64(tableKeys/10))
 }
 
+func TestGetsInAnotherOrderUseNoIterator(t *testing.T) {
+	_, snap := snapshotOfTable(t)
+	for i := 4 * manyReads; i >= 0; i -= 2 {
+		_, err := snap.Get(engine.Lock, numbered(i))
+		require.NoError(t, err)
+	}
+	assert.Nil(t, snap.(*snapshot).series[engine.Lock].spare)
+}
+
 func TestManyIteratorsOpenATableOnlyAFewTimes(t *testing.T) {
 	s, snap := snapshotOfTable(t)
 	before := s.tablesOpened()

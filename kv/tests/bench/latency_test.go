@@ -49,6 +49,7 @@ func etcdForLatency(b *testing.B) latencySystem {
 			},
 		},
 		killLeader: func() error {
+			killed.Store(etcd.members[leader], true)
 			etcd.members[leader].Kill()
 			for _, c := range etcd.etcd {
 				c.SetEndpoints(slices.Concat(etcd.addrs[:leader], etcd.addrs[leader+1:])...)
@@ -96,9 +97,9 @@ func retrying(do load.Operation) load.Operation {
 }
 
 // latencyUnder offers an operation to a system at a fixed rate, and returns the percentiles.
-func latencyUnder(b *testing.B, s latencySystem, operation string, rate int, killed bool, seed uint64) pace {
+func latencyUnder(b *testing.B, s latencySystem, operation string, rate int, kills bool, seed uint64) pace {
 	do := s.operations[operation]
-	if killed {
+	if kills {
 		do = retrying(do)
 		kill := time.AfterFunc(killAfter, func() { assert.NoError(b, s.killLeader()) })
 		defer kill.Stop()
@@ -125,17 +126,17 @@ func BenchmarkLatency(b *testing.B) {
 			for _, fault := range []string{"none", "leader killed"} {
 				for _, name := range []string{"etcd", "TinyKV"} {
 					b.Run(fmt.Sprintf("%d/%s/%s/%s", round+1, operation, fault, name), func(b *testing.B) {
-						killed := fault != "none"
+						kills := fault != "none"
 						s := systems[name](b)
 						// The closed loop also warms the system up.
 						closed := load.Pattern{Clients: 100, Duration: capacityTime}
 						capacity, err := closed.Run(b.Context(), 0, s.operations[operation])
 						require.NoError(b, err)
-						if name == "etcd" && !killed {
+						if name == "etcd" && !kills {
 							rate = int(capacity.Throughput / 2)
 						}
 						require.NotZero(b, rate, "the rate comes from etcd without a fault, so select that too")
-						p := latencyUnder(b, s, operation, rate, killed, uint64(round))
+						p := latencyUnder(b, s, operation, rate, kills, uint64(round))
 						t.row(name, operation+" | "+fault, arrivalClients).paces[round] = p
 					})
 				}

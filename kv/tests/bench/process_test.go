@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,13 +19,16 @@ import (
 	"tinykv/internal/sys/launcher"
 )
 
+// killed holds the processes that a benchmark has killed on purpose.
+var killed sync.Map
+
 // start starts a server that stops when the benchmark ends, unless the benchmark kills it.
 func start(b *testing.B, program launcher.Program, args ...string) *launcher.Process {
 	b.Helper()
 	p, err := launcher.Start(program, filepath.Join(b.TempDir(), "log"), args...)
 	require.NoError(b, err)
 	b.Cleanup(func() {
-		if wasKilled := !p.Running() && !p.State().Exited(); !wasKilled {
+		if _, wasKilled := killed.Load(p); !wasKilled {
 			assert.NoError(b, p.Stop(context.Background()), p.Log())
 		}
 	})
