@@ -14,7 +14,7 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// target holds everything that the storage checks in a request's context.
+// target holds all that the storage checks before a write, or before a read under the lease.
 type target struct {
 	clusterID, regionID, term uint64
 	storeID, peerID           uint64
