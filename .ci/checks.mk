@@ -203,20 +203,33 @@ stress/release: ## publish and tag a copy; grade earlier releases' solutions
 
 # NAME values for make bench.
 
+# record runs some benchmarks, and adds their output to a log. The pipe would hide a failure.
+record = go test -C kv/tests/bench -timeout 1h -run '^$$' -bench $(1) | tee -a bin/page.log && tail -n 1 bin/page.log | grep -q '^ok'
+
+bench/page: ## the tables of doc/reference/benchmarks.md (30 min, idle machine)
+	@mkdir -p bin && : >bin/page.log
+	$(call record,Cluster -rounds 3)
+	$(call record,'Latency|Bank|Counter' -rounds 3 -benchtime 1x)
+	@$(growth_heading) >>bin/page.log
+	GROWTH_TABLE=/dev/null GROWTH_SEED=1 $(call record,$(growth) -benchtime 1x)
+	grep '^|' bin/page.log >labs/study/testdata/benchmarks.txt
+	go test ./labs/study -run Benchmarks -update
+
 bench/layers: ## throughput, latency and CPU of each layer, vs. etcd
 	cd kv/tests/bench && go test -timeout 2h -run '^$$' -bench . ./...
 	cd raft/bench && go test -run '^$$' -bench . ./...
 
 # Each module appends its rows to the table. A job's name may have a $, which make must not expand.
 growth = '^(TestGrowthTable|BenchmarkGrowthTableOfTheClient|BenchmarkGrowthTableOfTheCommands)$$'
+growth_heading = printf '%s\n' '| through | job | n | CPU s at n | at 10 n | ratio | peak MiB | peer, s at 10 n |' \
+	'|---|---|--:|--:|--:|--:|--:|--:|'
 
 bench/growth: export GROWTH_TABLE = $(CURDIR)/bin/growth.md
 bench/growth: export GROWTH_SEED = $(or $(SEED),1)
 bench/growth: export GROWTH_JOB := $(value JOB)
 bench/growth: $(if $(TIDB),,bin/tidb-server) ## each feature at two sizes, vs. its peer | SEED=1 JOB=scan TIDB=path
 	@case "$$GROWTH_SEED" in *[!0-9]*) echo "SEED=$$GROWTH_SEED: use a whole number, such as 2" >&2; exit 1;; esac
-	@mkdir -p bin && printf '%s\n' '| through | job | n | CPU s at n | at 10 n | ratio | peak MiB | peer, s at 10 n |' \
-		'|---|---|--:|--:|--:|--:|--:|--:|' >"$$GROWTH_TABLE"
+	@mkdir -p bin && $(growth_heading) >"$$GROWTH_TABLE"
 	@go test -C kv/tests/bench -timeout 1h -run '^$$' -bench $(growth) -benchtime 1x
 	@go test -C kv/tests/interop -timeout 1h -run $(growth)
 	@go test -C kv/tests/tidb -timeout 1h -run $(growth)
@@ -224,7 +237,7 @@ bench/growth: $(if $(TIDB),,bin/tidb-server) ## each feature at two sizes, vs. i
 	@go test -C examples/mongo -timeout 1h -run $(growth)
 	@$(unstaged) go test -C labs/cmd/labs -timeout 1h -run $(growth) -student
 	@[ "$$(wc -l <"$$GROWTH_TABLE")" -gt 2 ] || \
-		{ echo "no job's name contains \"$$GROWTH_JOB\": see doc/reference/growth.md" >&2; exit 1; }
+		{ echo "no job's name contains \"$$GROWTH_JOB\": see the files named growth_*_test.go" >&2; exit 1; }
 	@cat "$$GROWTH_TABLE"
 
 bench/loop: ## CPU time to edit a line and run one test, in each stage | STAGE=2ab

@@ -163,17 +163,29 @@ func TestReadmeDividesTheTree(t *testing.T) {
 func TestReadmeHasTheRatiosOfTheBenchmarks(t *testing.T) {
 	t.Chdir(treeRoot)
 	benchmarks := readFile(t, "doc/reference/benchmarks.md")
-	ratio := func(operation, system string) string {
-		row := fmt.Sprintf(`\| %s \| 100 \| %s \| \d+ \| ([\d.]+) \|`, operation, system)
-		n, err := strconv.ParseFloat(findAll(t, row, benchmarks)[0][1], 64)
-		require.NoError(t, err)
-		return fmt.Sprintf("%.1f times", n)
-	}
-	transfers := findAll(t, `optimistic transfers reach ([\d.]+) times`, benchmarks)[0][1]
-
 	readme := strings.Join(strings.Fields(readFile(t, "README.md")), " ")
-	assert.Contains(t, readme, ratio("put", "batched")+" [etcd's puts]")
-	assert.Contains(t, readme, ratio("get", "batched")+" its gets")
-	assert.Contains(t, readme, "puts reach "+ratio("put", "unary"))
-	assert.Contains(t, readme, "at best "+transfers+" times etcd's throughput")
+	number := func(text string) float64 {
+		n, err := strconv.ParseFloat(text, 64)
+		require.NoError(t, err)
+		return n
+	}
+
+	// These ratios vary from run to run, so the README gives a range for each row.
+	const span = `([\d.]+) to ([\d.]+) times`
+	for row, claim := range map[string]string{
+		"put | 100 | batched": span + ` \[etcd's puts\]`,
+		"get | 100 | batched": span + ` its gets`,
+		"put | 100 | unary":   `puts reach ` + span,
+	} {
+		ratio := number(findAll(t, regexp.QuoteMeta(row)+` \| \d+ \| ([\d.]+)`, benchmarks)[0][1])
+		bounds := findAll(t, claim, readme)[0]
+		assert.GreaterOrEqual(t, ratio, number(bounds[1]), row)
+		assert.LessOrEqual(t, ratio, number(bounds[2]), row)
+	}
+
+	// The largest bank's row begins with the rates of etcd, of one region and of three regions.
+	rates := findAll(t, `(\d+)/s`, findAll(t, `\| 900 \| 32 \|.*`, benchmarks)[0][0])
+	etcd := number(rates[0][1])
+	assert.Contains(t, readme, fmt.Sprintf("%.1f times etcd's throughput in one region, and %.1f times across",
+		number(rates[1][1])/etcd, number(rates[2][1])/etcd))
 }

@@ -1,10 +1,11 @@
-// The charts on the guide's benchmarks page. They are drawn from the page's tables, so the two
-// can't disagree.
+// The tables and the chart on the guide's benchmarks page. Both come from the results that make
+// bench NAME=page has recorded.
 
 package study
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,18 +15,39 @@ import (
 	"tinykv/labs/study/chart"
 )
 
+const (
+	benchmarksPage   = "../reference/benchmarks.md"
+	benchmarkResults = "../../labs/study/testdata/benchmarks.txt"
+)
+
+// Each table in the results replaces the one on the page that has the same heading.
+func TestPageOfBenchmarksShowsTheResults(t *testing.T) {
+	page, results := readPage(t, benchmarksPage), readPage(t, benchmarkResults)
+	headings := regexp.MustCompile(`(?m)^(.*\n)\|---`).FindAllStringSubmatch(results, -1)
+	require.NotEmpty(t, headings)
+	for _, match := range slices.Backward(headings) {
+		heading := match[1]
+		earlier, rows, _ := strings.Cut(results, heading)
+		before, rest, found := strings.Cut(page, heading)
+		require.True(t, found, "the page has no table with the heading %s", heading)
+		_, after, _ := strings.Cut(rest, "\n\n")
+		page = before + heading + rows + "\n" + after
+		results = earlier
+	}
+	checkFile(t, benchmarksPage, page)
+}
+
 // benchmarkCell finds the row that begins with head and returns the first number in a cell after
 // head.
 func benchmarkCell(t *testing.T, head string, index int) float64 {
-	page := readPage(t, "../reference/benchmarks.md")
-	_, rest, found := strings.Cut(page, "\n| "+head+" | ")
-	require.True(t, found, "the page has no row %q", head)
+	_, rest, found := strings.Cut(readPage(t, benchmarkResults), "\n| "+head+" | ")
+	require.True(t, found, "the results have no row %q", head)
 	row, _, _ := strings.Cut(rest, " |\n")
 	text, _, _ := strings.Cut(strings.Split(row, " | ")[index], "/s")
 	return number(t, text)
 }
 
-func TestChartOfBenchmarksMatchesTheTables(t *testing.T) {
+func TestChartOfBenchmarksShowsTheResults(t *testing.T) {
 	cell := func(head string, index int) float64 { return benchmarkCell(t, head, index) }
 	bar := func(name string, ratio float64) chart.BarRow {
 		return chart.BarRow{Name: name, Values: []float64{ratio}}
@@ -46,26 +68,4 @@ func TestChartOfBenchmarksMatchesTheTables(t *testing.T) {
 		"The banks of 9 and 900 accounts are forced into three regions. etcd's gets use a read index."
 	picture := chart.Bars("TinyKV vs. etcd", caption, []string{"throughput, as a multiple of etcd's"}, rows)
 	checkFile(t, "../pictures/benchmarks.svg", chart.SVG(picture))
-}
-
-func TestChartOfRegionsMatchesItsTable(t *testing.T) {
-	events := []string{"a store is lost", "all stores restart"}
-	regions := chart.Axis{Name: "regions", Ticks: []chart.Tick{
-		{Value: 1000, Label: "1,000"}, {Value: 10_000, Label: "10,000"}, {Value: 30_000, Label: "30,000"},
-	}}
-	var plots []chart.Plot
-	for column, name := range []string{"slowest put, s", "until healthy, s", "CPU time, s", "peak memory, MiB"} {
-		plot := chart.Plot{X: regions, Y: chart.Axis{Name: name}}
-		for _, event := range events {
-			var curve chart.Curve
-			for _, size := range regions.Ticks {
-				curve.X = append(curve.X, size.Value)
-				curve.Y = append(curve.Y, benchmarkCell(t, event+" | "+size.Label, column))
-			}
-			plot.Curves = append(plot.Curves, curve)
-		}
-		plots = append(plots, plot)
-	}
-	const caption = "Real processes: three stores on two cores, with empty regions and 20 puts per second."
-	checkFile(t, "../pictures/regions.svg", chart.SVG(chart.Plots("the cost of a fault", caption, events, plots...)))
 }

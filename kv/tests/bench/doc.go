@@ -24,8 +24,9 @@
 //
 //	cd kv/tests/bench && go test -bench Latency -benchtime 1x -rounds 3
 //
-// BenchmarkTransactions compares the three commit modes with etcd's Txn. BenchmarkScan reads a
-// million keys in one transaction.
+// BenchmarkTransactions compares the three commit modes with etcd's Txn. A "write" sets its keys,
+// and an "update" reads them first. Four keys span two regions, so they can't commit in one phase.
+// BenchmarkScan reads a million keys in one transaction.
 //
 //	cd kv/tests/bench && go test -bench Transactions -rounds 3
 //	cd kv/tests/bench && go test -bench Scan -benchtime 3x

@@ -34,7 +34,7 @@ const (
 // BenchmarkScaleOut has clients put random keys while the cluster grows from three stores to six
 // and then nine. The stores and the scheduler use their default flags. One cluster starts with a
 // single region, another with 54. etcd runs as separate clusters of three, five and seven members.
-// At the end, the benchmark prints the table shown in doc/reference/benchmarks.md.
+// At the end, the benchmark prints a table.
 func BenchmarkScaleOut(b *testing.B) {
 	require.GreaterOrEqual(b, *phaseSeconds, windowSeconds, "-phase-seconds")
 	var rows []string

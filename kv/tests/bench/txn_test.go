@@ -71,8 +71,7 @@ func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
 }
 
 // BenchmarkTransactions measures transactions with three replicas. Aborted transactions are counted
-// but not retried. At the end, it prints the medians over all rounds as the table shown in
-// doc/reference/benchmarks.md.
+// but not retried. At the end, it prints the medians over all rounds as a table.
 func BenchmarkTransactions(b *testing.B) {
 	var all [][]byte
 	for i := range clusterKeys {
