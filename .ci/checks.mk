@@ -203,15 +203,18 @@ stress/release: ## publish and tag a copy; grade earlier releases' solutions
 
 # NAME values for make bench.
 
-# record runs some benchmarks, and adds their output to a log. The pipe would hide a failure.
-record = go test -C kv/tests/bench -timeout 1h -run '^$$' -bench $(1) | tee -a bin/page.log && tail -n 1 bin/page.log | grep -q '^ok'
+# record runs some benchmarks, and adds their output to a log. The pipe hides go test's exit status, so the log's last
+# line must say ok.
+record = { echo; go test -C kv/tests/bench -timeout 1h -run '^$$' -bench $(1); } | tee -a bin/page.log && \
+	tail -n 1 bin/page.log | grep -q '^ok'
 
 bench/page: ## the tables of doc/reference/benchmarks.md (30 min, idle machine)
+	@{ command -v etcdctl && command -v etcdutl; } >/dev/null || { echo "install etcdctl and etcdutl first" >&2; exit 1; }
 	@mkdir -p bin && : >bin/page.log
 	$(call record,Cluster -rounds 3)
 	$(call record,'Latency|Bank|Counter' -rounds 3 -benchtime 1x)
 	@$(growth_heading) >>bin/page.log
-	GROWTH_TABLE=/dev/null GROWTH_SEED=1 $(call record,$(growth) -benchtime 1x)
+	export GROWTH_TABLE=/dev/null GROWTH_SEED=1 GROWTH_JOB=; $(call record,$(growth) -benchtime 1x)
 	grep '^|' bin/page.log >labs/study/testdata/benchmarks.txt
 	go test ./labs/study -run Benchmarks -update
 

@@ -24,7 +24,7 @@ const (
 func TestPageOfBenchmarksShowsTheResults(t *testing.T) {
 	page, results := readPage(t, benchmarksPage), readPage(t, benchmarkResults)
 	headings := regexp.MustCompile(`(?m)^(.*\n)\|---`).FindAllStringSubmatch(results, -1)
-	require.NotEmpty(t, headings)
+	require.Len(t, headings, 5, "the tables of puts and gets, latency, the bank, the counter and growth")
 	for _, match := range slices.Backward(headings) {
 		heading := match[1]
 		earlier, rows, _ := strings.Cut(results, heading)
