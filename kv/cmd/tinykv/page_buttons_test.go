@@ -116,7 +116,8 @@ func TestPageExplainsKilledStores(t *testing.T) {
 	})
 	t.Run("no majority", func(t *testing.T) {
 		p := p.in(t)
-		reply := p.enter("kill 2", "get a")
+		// If store 3 is the leader, it answers reads until its lease ends. A write always fails.
+		reply := p.enter("kill 2", "put a 1")
 		assert.Contains(t, reply, "run restart 1, and restart 2")
 		assert.NotRegexp(t, "rpc|transport", reply)
 		p.Await(`select(1, 3), document.querySelector('[data-key="l"]').ariaDisabled === "true"`)
