@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"tinykv/kv/client"
 	scheduler "tinykv/scheduler/client"
 	"tinykv/scheduler/cluster"
 )
@@ -57,10 +58,12 @@ func ExplainFaults(health scheduler.Health, stores []Process) scheduler.Health {
 // networkDetail matches the end of an error from the point where it quotes gRPC.
 var networkDetail = regexp.MustCompile(`(?s) \(?(last error: .*)?(rpc|connection) error.*`)
 
-// withRepair takes a command's error. If the command got no response and the user has injected
-// faults, it returns an error that names the commands that undo them instead of quoting gRPC.
+// withRepair takes a command's error. If the command's outcome never arrived and the user has
+// injected faults, it returns an error that names the commands that undo them instead of quoting
+// gRPC.
 func (s *Shell) withRepair(ctx context.Context, err error) error {
-	unanswered := errors.Is(err, context.DeadlineExceeded) || networkDetail.MatchString(err.Error())
+	unanswered := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, client.ErrUndetermined) ||
+		networkDetail.MatchString(err.Error())
 	if s.opts.Processes == nil || !unanswered || errors.Is(err, errPartial) {
 		return err
 	}

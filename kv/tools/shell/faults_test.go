@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tinykv/kv/client"
 	"tinykv/scheduler/cluster"
 )
 
@@ -36,6 +37,15 @@ func TestUnansweredCommandNamesTheRepairInsteadOfQuotingGRPC(t *testing.T) {
 	assert.EqualError(t, err,
 		`get "a": context deadline exceeded, no response; not all stores are working: run restart 3`)
 	assert.ErrorIs(t, err, m.failed)
+}
+
+// A leader without a majority may give up on a write just before the client does.
+func TestUndeterminedWriteNamesTheRepair(t *testing.T) {
+	m := newMemoryCluster()
+	m.failed = client.ErrUndetermined
+	s := New(Options{KV: func(string) KV { return m }, Processes: &fakeProcesses{}})
+	assert.EqualError(t, s.RunLine(t.Context(), "put a 1"),
+		client.ErrUndetermined.Error()+"; not all stores are working: run restart 3")
 }
 
 func TestQuorumLossSpeaksOfNoLeaderAndNoMove(t *testing.T) {
