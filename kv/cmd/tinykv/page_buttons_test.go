@@ -63,7 +63,7 @@ func (p pageTab) transferBetween(from, to string) {
 func TestPageBankGivesEachClickAnOutcome(t *testing.T) {
 	p := newTab(t, "3")
 	p.openAccounts()
-	const lastLine = `$("log").lastChild.textContent`
+	const lastLine = `([...$("log").children].findLast((entry) => !entry.matches(".event"))?.textContent ?? "")`
 	t.Run("the buttons are in view", func(t *testing.T) {
 		assert.Equal(t, "true", p.in(t).text(`String($("advice").getBoundingClientRect().bottom <= innerHeight)`))
 	})
@@ -156,8 +156,7 @@ func TestPageForgetsARemovedStore(t *testing.T) {
 	p.Await(`document.querySelector('[data-key="x"]')?.ariaDisabled === "false"`)
 	p.Click(`[data-key="x"]`)
 	require.Equal(t, "OK", p.reply())
-	p.Await(`!state.stores.some((s) => s.id === 1 && s.state === "alive")`)
-	require.Equal(t, "2", p.text(`String(state.stores[0].id)`))
+	p.Await(`state.stores[0].id === 2`)
 	p.Await(`$("summary").textContent === "3 stores, 1 region, all healthy"`)
 	p.Await(`document.querySelectorAll(".cell").length === 3`)
 	assert.NotContains(t, p.enter("status"), "restart")

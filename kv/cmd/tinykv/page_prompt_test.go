@@ -45,7 +45,7 @@ func newTab(t *testing.T, stores string) pageTab {
 func (p pageTab) open() pageTab {
 	p.t.Helper()
 	p.Open(p.url, laptopWidth, laptopHeight)
-	p.Await(`state.regions[0]?.leader`)
+	p.Await(`state.regions[0]?.leader && state.regions[0].peers.length === state.stores.length`)
 	return p
 }
 
@@ -88,11 +88,16 @@ func (p pageTab) paste(text string) {
 	})()`, text))
 }
 
-// reply waits for the latest command's reply, and returns it as the page shows it.
+// elapsed matches the notice that follows a command that took more than a second.
+var elapsed = regexp.MustCompile(`(^|\n)\([\d.]+ s\)$`)
+
+// reply waits for the latest command's reply, and returns it as the page shows it, without the time
+// that it took.
 func (p pageTab) reply() string {
 	p.t.Helper()
 	p.Await(lastEntry + `?.children.length > 2`)
-	return p.text(`[...` + lastEntry + `.children].slice(2).map((part) => part.innerText).join("\n")`)
+	reply := p.text(`[...` + lastEntry + `.children].slice(2).map((part) => part.innerText).join("\n")`)
+	return elapsed.ReplaceAllString(reply, "")
 }
 
 // enter runs lines at the prompt, one at a time, and returns the last reply.
@@ -197,7 +202,7 @@ func TestPageTakesWhatIsTyped(t *testing.T) {
 		p.Click("#transactions summary") // now the prompt doesn't have the focus
 		p.Press("get a" + kb.Enter)
 		assert.Equal(t, "1", p.reply())
-		assert.Equal(t, "3 stores, 1 region, all healthy", p.text(`$("summary").textContent`))
+		p.Await(`$("summary").textContent === "3 stores, 1 region, all healthy"`)
 	})
 	t.Run("pasted lines", func(t *testing.T) {
 		p := p.in(t)
@@ -265,9 +270,9 @@ func TestPageShowsTextWhole(t *testing.T) {
 		p := p.in(t)
 		p.enter("help all")
 		p.Click("#line")
-		before := p.text(`String($("log").scrollTop)`)
+		p.Await(`$("log").scrollTop = 1`) // once the user has scrolled, events don't move the log
 		p.Press(kb.PageDown)
-		p.Await(`$("log").scrollTop > ` + before)
+		p.Await(`$("log").scrollTop > 1`)
 	})
 }
 
@@ -289,10 +294,7 @@ func randomLine(rng *rand.Rand) string {
 	return pick("scan", "rscan --limit 1", "export", "checksum", "cf", "cf lock", "cf default", "cf default")
 }
 
-var (
-	clockTime = regexp.MustCompile(`\d\d:\d\d:\d\d\.\d{3}(\+\d+)? *`)
-	elapsed   = regexp.MustCompile(`^\([\d.]+ s\)$`)
-)
+var clockTime = regexp.MustCompile(`\d\d:\d\d:\d\d\.\d{3}(\+\d+)? *`)
 
 // comparableLines returns a reply's lines without anything that depends on the time. The page
 // shows a notice after the output, so notices are moved to the end.

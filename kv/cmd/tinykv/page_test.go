@@ -64,6 +64,31 @@ func click(b *browser.Browser, selector string) {
 	b.Click(selector)
 }
 
+// useButton calls use, which clicks the button with the given key or presses that key, and waits
+// for the result. While the scheduler moves a leader, some buttons are disabled for a moment, so it
+// tries again if no command has started.
+func useButton(b *browser.Browser, key string, use func(), result string) {
+	const attempts, commands = 3, `document.querySelectorAll("#log .command").length`
+	for range attempts {
+		b.Await(fmt.Sprintf(`document.querySelector('[data-key="%s"]')?.ariaDisabled === "false" || %s`, key, result))
+		var before, after int
+		b.Eval(commands, &before)
+		use()
+		if b.Eval(commands, &after); after > before {
+			break
+		}
+	}
+	b.Await(result)
+}
+
+func pressButton(b *browser.Browser, key, result string) {
+	useButton(b, key, func() { b.Press(key) }, result)
+}
+
+func clickButton(b *browser.Browser, key, result string) {
+	useButton(b, key, func() { click(b, fmt.Sprintf(`[data-key="%s"]`, key)) }, result)
+}
+
 func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
@@ -73,12 +98,10 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 
 	// Split twice and give the second region a different leader.
 	for regions := 2; regions <= 3; regions++ {
-		b.Press("s")
-		b.Await(fmt.Sprintf(`state.regions.length === %d && state.regions.every((r) => r.leader)`, regions))
+		pressButton(b, "s", fmt.Sprintf(`state.regions.length === %d && state.regions.every((r) => r.leader)`, regions))
 	}
 	click(b, `.region:nth-child(2) .cell[aria-label$="follower"]`)
-	b.Press("t") // transfer
-	b.Await(`document.querySelector(".member.selected .role").textContent === "leader"`)
+	pressButton(b, "t", `document.querySelector(".member.selected .role").textContent === "leader"`)
 
 	// All three regions fit on a laptop screen.
 	b.Resize(laptopWidth, laptopHeight)
@@ -133,12 +156,10 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 		b.Eval(`document.documentElement.scrollWidth`, &pageWidth)
 		assert.Equal(t, width, pageWidth)
 
-		click(b, `[data-key="s"]`) // split
-		b.Await(fmt.Sprintf(`state.regions.length === %d`, regions+1))
+		clickButton(b, "s", fmt.Sprintf(`state.regions.length === %d`, regions+1))
 
 		click(b, `.cell[aria-label$="follower"]`)
-		click(b, `[data-key="t"]`) // transfer
-		b.Await(`document.querySelector(".cell[tabindex='0']").ariaLabel.endsWith("leader")`)
+		clickButton(b, "t", `document.querySelector(".cell[tabindex='0']").ariaLabel.endsWith("leader")`)
 		b.Screenshot(fmt.Sprint("width-", width))
 	}
 
@@ -187,13 +208,7 @@ func TestPageMovesReplicasAndMergesRegions(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
 	open(desktopWidth, 1)
-	// press waits until a key's button is enabled, presses the key, and waits for the result.
-	press := func(key, result string) {
-		t.Helper()
-		b.Await(fmt.Sprintf(`document.querySelector('[data-key="%s"]')?.ariaDisabled === "false"`, key))
-		b.Press(key)
-		b.Await(result)
-	}
+	press := func(key, result string) { pressButton(b, key, result) }
 	press("a", `state.stores.length === 4 && state.stores[3].state === "alive"`)
 	b.Await(`document.activeElement.className === "cell"`)
 	for range 3 { // select the new, fourth store
@@ -221,7 +236,8 @@ func TestPageShowsAReaderFinishTheTransferOfADeadClient(t *testing.T) {
 	// click clicks a button and waits until the two accounts' newest records match the given text.
 	click := func(button, records string) {
 		t.Helper()
-		b.Await(fmt.Sprintf(`document.querySelector(%q).ariaDisabled !== "true" && accounts[1].shown`, button))
+		b.Await(`accounts.every((account) => account.shown)`)
+		b.Await(fmt.Sprintf(`document.querySelector(%q).ariaDisabled !== "true"`, button))
 		click(b, button)
 		b.Await(fmt.Sprintf(`accounts.map((a) => a.records.firstChild.textContent.split("\n")[0]).join(", ") === %q`,
 			records))
