@@ -1,7 +1,7 @@
 // Request batching: a frame's similar requests for one region run as one job, on one worker. Gets
 // share a snapshot (batch_gets.go), and puts share a write (batch_puts.go). Each request still has
-// its own limits ([Server.enter]), deadline, error and metrics, and runs on its own if it can't
-// share. See doc/optimizations/request-batching.md.
+// its own limits ([Server.enter]), error and metrics, and runs on its own if it can't share. See
+// doc/optimizations/request-batching.md.
 
 package server
 

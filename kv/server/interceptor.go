@@ -1,4 +1,5 @@
-// The steps that wrap every request, whether it arrived as a unary call or in a frame.
+// The steps that wrap a request, whether it arrived as a unary call or in a frame. Puts that share
+// a write (batch_puts.go) are admitted here too, but record their own metrics.
 
 package server
 
