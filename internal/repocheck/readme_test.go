@@ -169,19 +169,13 @@ func TestReadmeHasTheRatiosOfTheBenchmarks(t *testing.T) {
 		require.NoError(t, err)
 		return n
 	}
-
-	// These ratios vary from run to run, so the README gives a range for each row.
-	const span = `([\d.]+) to ([\d.]+) times`
-	for row, claim := range map[string]string{
-		"put | 100 | batched": span + ` \[etcd's puts\]`,
-		"get | 100 | batched": span + ` its gets`,
-		"put | 100 | unary":   `puts reach ` + span,
-	} {
-		ratio := number(findAll(t, regexp.QuoteMeta(row)+` \| \d+ \| ([\d.]+)`, benchmarks)[0][1])
-		bounds := findAll(t, claim, readme)[0]
-		assert.GreaterOrEqual(t, ratio, number(bounds[1]), row)
-		assert.LessOrEqual(t, ratio, number(bounds[2]), row)
+	ratio := func(row string) string {
+		cell := findAll(t, regexp.QuoteMeta(row)+` \| \d+ \| ([\d.]+)`, benchmarks)[0][1]
+		return fmt.Sprintf("%.1f times", number(cell))
 	}
+	assert.Contains(t, readme, ratio("put | 100 | batched")+" [etcd's puts]")
+	assert.Contains(t, readme, ratio("get | 100 | batched")+" its gets")
+	assert.Contains(t, readme, "puts reach "+ratio("put | 100 | unary"))
 
 	// The largest bank's row begins with the rates of etcd, of one region and of three regions.
 	rates := findAll(t, `(\d+)/s`, findAll(t, `\| 900 \| 32 \|.*`, benchmarks)[0][0])
