@@ -64,7 +64,7 @@ var networkDetail = regexp.MustCompile(`(?s) \(?(last error: .*)?(rpc|connection
 func (s *Shell) withRepair(ctx context.Context, err error) error {
 	unanswered := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, client.ErrUndetermined) ||
 		networkDetail.MatchString(err.Error())
-	if s.opts.Processes == nil || !unanswered || errors.Is(err, errPartial) {
+	if s.opts.Processes == nil || !unanswered || errors.Is(err, errPartial) || errors.Is(err, context.Canceled) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), healthTimeout)

@@ -3,6 +3,7 @@
 package shell
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -46,6 +47,14 @@ func TestUndeterminedWriteNamesTheRepair(t *testing.T) {
 	s := New(Options{KV: func(string) KV { return m }, Processes: &fakeProcesses{}})
 	assert.EqualError(t, s.RunLine(t.Context(), "put a 1"),
 		client.ErrUndetermined.Error()+"; not all stores are working: run restart 3")
+}
+
+// Looking for faults may wait for a paused store, which would delay ctrl-C.
+func TestInterruptedWriteNamesNoRepair(t *testing.T) {
+	m := newMemoryCluster()
+	m.failed = errors.Join(client.ErrUndetermined, context.Canceled)
+	s := New(Options{KV: func(string) KV { return m }, Processes: &fakeProcesses{}})
+	assert.EqualError(t, s.RunLine(t.Context(), "put a 1"), m.failed.Error())
 }
 
 func TestQuorumLossSpeaksOfNoLeaderAndNoMove(t *testing.T) {
