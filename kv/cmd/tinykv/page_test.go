@@ -66,15 +66,18 @@ func click(b *browser.Browser, selector string) {
 
 // useButton calls use, which clicks the button with the given key or presses that key, and waits
 // for the result. While the scheduler moves a leader, some buttons are disabled for a moment, so it
-// tries again if no command has started.
+// tries again if that is why no command has started.
 func useButton(b *browser.Browser, key string, use func(), result string) {
 	const attempts, commands = 3, `document.querySelectorAll("#log .command").length`
+	enabled := fmt.Sprintf(`document.querySelector('[data-key="%s"]')?.ariaDisabled === "false"`, key)
 	for range attempts {
-		b.Await(fmt.Sprintf(`document.querySelector('[data-key="%s"]')?.ariaDisabled === "false" || %s`, key, result))
-		var before, after int
+		b.Await(enabled + " || " + result)
+		var before int
 		b.Eval(commands, &before)
 		use()
-		if b.Eval(commands, &after); after > before {
+		var tried bool
+		b.Eval(fmt.Sprintf(`%s > %d || %s`, commands, before, enabled), &tried)
+		if tried {
 			break
 		}
 	}
@@ -208,21 +211,20 @@ func TestPageMovesReplicasAndMergesRegions(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
 	open(desktopWidth, 1)
-	press := func(key, result string) { pressButton(b, key, result) }
-	press("a", `state.stores.length === 4 && state.stores[3].state === "alive"`)
+	pressButton(b, "a", `state.stores.length === 4 && state.stores[3].state === "alive"`)
 	b.Await(`document.activeElement.className === "cell"`)
 	for range 3 { // select the new, fourth store
 		b.Press(kb.ArrowRight)
 	}
-	press("m",
+	pressButton(b, "m",
 		`state.regions[0].peers.length === 3 && state.regions[0].peers.some((p) => p.store === state.stores[3].id)`)
-	press("l", `state.regions[0].leader === state.stores[3].id`)
-	press("s", `state.regions.length === 2`)
-	press("g", `state.regions.length === 1`)
-	press("p", `state.stores[3].state === "paused"`)
-	press("p", `state.stores[3].state === "alive"`)
-	press("c", `state.stores[3].cut`)
-	press("h", `!state.stores[3].cut`)
+	pressButton(b, "l", `state.regions[0].leader === state.stores[3].id`)
+	pressButton(b, "s", `state.regions.length === 2`)
+	pressButton(b, "g", `state.regions.length === 1`)
+	pressButton(b, "p", `state.stores[3].state === "paused"`)
+	pressButton(b, "p", `state.stores[3].state === "alive"`)
+	pressButton(b, "c", `state.stores[3].cut`)
+	pressButton(b, "h", `!state.stores[3].cut`)
 }
 
 // The page has two accounts, which start with 100 each. Its buttons transfer 10 from the first to
