@@ -66,18 +66,19 @@ func click(b *browser.Browser, selector string) {
 
 // useButton calls use, which clicks the button with the given key or presses that key, and waits
 // for the result. While the scheduler moves a leader, some buttons are disabled for a moment, so it
-// tries again if that is why no command has started.
+// tries again if the button was disabled when it was used.
 func useButton(b *browser.Browser, key string, use func(), result string) {
-	const attempts, commands = 3, `document.querySelectorAll("#log .command").length`
-	enabled := fmt.Sprintf(`document.querySelector('[data-key="%s"]')?.ariaDisabled === "false"`, key)
+	const attempts = 3
 	for range attempts {
-		b.Await(enabled + " || " + result)
-		var before int
-		b.Eval(commands, &before)
+		b.Await(fmt.Sprintf(`document.querySelector('[data-key="%s"]')?.ariaDisabled === "false" || %s`, key, result))
+		// A key also clicks its button.
+		b.Await(`window.refused = false, addEventListener("click", (event) => {
+			refused = event.target.closest("button")?.ariaDisabled === "true";
+		}, { capture: true, once: true }), true`)
 		use()
-		var tried bool
-		b.Eval(fmt.Sprintf(`%s > %d || %s`, commands, before, enabled), &tried)
-		if tried {
+		var refused bool
+		b.Eval(`refused`, &refused)
+		if !refused {
 			break
 		}
 	}
