@@ -138,7 +138,7 @@ func stores(b *testing.B, cluster *play.Cluster, batched bool) *system {
 }
 
 var (
-	rounds  = flag.Int("rounds", 1, "how often to measure throughput and latency; their tables have the medians")
+	rounds  = flag.Int("rounds", 1, "how many times to measure each row of a table, except for the growth table")
 	with    = flag.String("with", "", "optimizations that the stores of a cluster turn on")
 	without = flag.String("without", "", "optimizations that they turn off")
 )
